@@ -24,13 +24,14 @@ type CertificateStatus struct {
 	Kind      string    `json:"kind"`
 	Name      string    `json:"name,omitempty"`
 	ExpiresAt time.Time `json:"expiresAt"`
+	DueAt     time.Time `json:"dueAt,omitzero"` // when it is due for renewal; absent up to v0.13.0
 }
 
 // expiries reads the certificates and credentials at each scrape.
 type expiries struct {
-	certificate, fromFile, refused, unavailable, probesRefused *prometheus.Desc
-	certificates                                               func() []CertificateStatus
-	credentials                                                func() []CredentialStatus
+	certificate, due, fromFile, refused, unavailable, probesRefused *prometheus.Desc
+	certificates                                                    func() []CertificateStatus
+	credentials                                                     func() []CredentialStatus
 }
 
 // Expiries exports what the functions return at each scrape.
@@ -38,6 +39,8 @@ func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials 
 	m.registry.MustRegister(&expiries{
 		certificate: prometheus.NewDesc("kuberelay_certificate_expiry_timestamp_seconds",
 			"When a certificate in use expires, in Unix time.", []string{"kind", "name"}, nil),
+		due: prometheus.NewDesc("kuberelay_certificate_due_timestamp_seconds",
+			"When a certificate in use is due for renewal, in Unix time.", []string{"kind", "name"}, nil),
 		fromFile: prometheus.NewDesc("kuberelay_credential_from_file",
 			"1 for a credential that is read from a file, and that kuberelay does not renew.",
 			[]string{"credential"}, nil),
@@ -56,6 +59,7 @@ func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials 
 // Describe implements [prometheus.Collector].
 func (e *expiries) Describe(to chan<- *prometheus.Desc) {
 	to <- e.certificate
+	to <- e.due
 	to <- e.fromFile
 	to <- e.refused
 	to <- e.unavailable
@@ -67,6 +71,9 @@ func (e *expiries) Collect(to chan<- prometheus.Metric) {
 	for _, c := range e.certificates() {
 		to <- prometheus.MustNewConstMetric(e.certificate, prometheus.GaugeValue,
 			float64(c.ExpiresAt.Unix()), c.Kind, label(c.Name))
+		if !c.DueAt.IsZero() {
+			to <- constGauge(e.due, float64(c.DueAt.Unix()), c.Kind, label(c.Name))
+		}
 	}
 	for _, c := range e.credentials() {
 		to <- boolGauge(e.refused, c.Refused, label(c.Name))

@@ -51,6 +51,8 @@ type Metrics struct {
 	breakerState     *prometheus.GaugeVec
 	breakerChanges   *prometheus.CounterVec
 	upstreamFailing  *prometheus.GaugeVec
+	upstreamPrivate  *prometheus.GaugeVec
+	failoverLost     *prometheus.GaugeVec
 	clientMoves      *prometheus.CounterVec
 	upstreamClients  *prometheus.GaugeVec
 	upstreamInfo     *prometheus.GaugeVec
@@ -66,6 +68,7 @@ type Metrics struct {
 	sharedClients     *prometheus.GaugeVec
 	gap               prometheus.Histogram
 	unsharedFailures  *prometheus.CounterVec
+	isolatedErrors    *prometheus.CounterVec
 	credentialRefresh *prometheus.CounterVec
 	credentialExpiry  *prometheus.GaugeVec
 	serve             serveMetrics
@@ -121,6 +124,10 @@ func NewMetrics(b Build) *Metrics {
 			"1 for the state an API server's circuit breaker is in, 0 for the others.", "cluster", "upstream", "state"),
 		breakerChanges: counter("breaker_transitions_total",
 			"Changes of an API server's circuit breaker, by the new state.", "cluster", "upstream", "state"),
+		upstreamPrivate: gauge("upstream_private",
+			"1 for an address that the cluster lists, but that only its load balancer can reach, else 0.", "cluster", "upstream"),
+		failoverLost: gauge("failover_lost",
+			"1 while a server has failed and at most one is usable, else 0. Absent until that is known, and while nothing is served.", "cluster"),
 		upstreamFailing: gauge("upstream_failing",
 			"1 for 10 to 160 minutes after an API server has repeatedly failed requests that another one served.",
 			"cluster", "upstream"),
@@ -150,6 +157,8 @@ func NewMetrics(b Build) *Metrics {
 			"cluster", "reason"),
 		sharedWatches: gauge("shared_watches", "Watches at API servers that clients share.", "cluster"),
 		sharedClients: gauge("shared_watch_clients", "Watches of clients that read from a shared watch.", "cluster"),
+		isolatedErrors: counter("isolated_errors_total",
+			"Requests that count as failed_by_cluster, but show no outage of the cluster, by kind.", "cluster", "kind"),
 		unsharedFailures: counter("unshared_credential_failures_total",
 			"Requests that failed because of one client's own credential.", "cluster", "client"),
 		credentialRefresh: counter("credential_refresh_total",
@@ -166,7 +175,7 @@ func NewMetrics(b Build) *Metrics {
 		m.requests, m.outcomes, m.limited, m.requestDuration, streams, stateGauges{m},
 		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.breakerChanges, m.clientMoves,
 		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused,
-		m.denied, m.credentialRefresh, m.unsharedFailures,
+		m.denied, m.credentialRefresh, m.unsharedFailures, m.isolatedErrors,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 

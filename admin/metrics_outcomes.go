@@ -13,24 +13,30 @@ type RequestOutcome uint8
 
 // The values of [RequestOutcome].
 const (
-	RequestServed          RequestOutcome = iota // the cluster responded, even if with "not found"
-	RequestClusterFailed                         // the cluster has failed or throttled it, or was not reached
-	RequestKuberelayFailed                       // a credential, the audit log or a recording has failed
-	RequestRefused                               // the client is at fault
-	RequestIsolatedError                         // like RequestClusterFailed, but [Metrics.Failing] ignores it
+	RequestServed             RequestOutcome = iota // the cluster responded, even if with "not found"
+	RequestClusterFailed                            // the cluster has failed or throttled it, or was not reached
+	RequestKuberelayFailed                          // a credential, the audit log or a recording has failed
+	RequestRefused                                  // the client is at fault
+	RequestIsolatedError                            // like RequestClusterFailed, but [Metrics.Failing] ignores it
+	RequestAggregatedAPIError                       // a RequestIsolatedError of an aggregated API that is unavailable
 )
 
 var requestOutcomes = [...]string{
-	RequestServed:          "served",
-	RequestClusterFailed:   "failed_by_cluster",
-	RequestKuberelayFailed: "failed_by_kuberelay",
-	RequestRefused:         "refused",
-	RequestIsolatedError:   "failed_by_cluster",
+	RequestServed:             "served",
+	RequestClusterFailed:      "failed_by_cluster",
+	RequestKuberelayFailed:    "failed_by_kuberelay",
+	RequestRefused:            "refused",
+	RequestIsolatedError:      "failed_by_cluster",
+	RequestAggregatedAPIError: "failed_by_cluster",
 }
+
+// isolatedKinds are the labels of kuberelay_isolated_errors_total.
+var isolatedKinds = map[RequestOutcome]string{RequestIsolatedError: "invalid_request", RequestAggregatedAPIError: "aggregated_api"}
 
 // clusterOutcomes counts the requests for one cluster.
 type clusterOutcomes struct {
 	counters [len(requestOutcomes)]prometheus.Counter
+	isolated [len(requestOutcomes)]prometheus.Counter // nil for the other outcomes
 	// latest has a bit for each of the latest 32 requests that were not refused, which is 1 for a
 	// failure. Of two concurrent updates, one may be lost.
 	latest   atomic.Uint32
@@ -42,6 +48,9 @@ func (m *Metrics) addOutcomes(cluster string) {
 	c := new(clusterOutcomes)
 	for i, outcome := range requestOutcomes {
 		c.counters[i] = m.outcomes.WithLabelValues(label(cluster), outcome)
+	}
+	for outcome, kind := range isolatedKinds {
+		c.isolated[outcome] = m.isolatedErrors.WithLabelValues(label(cluster), kind)
 	}
 	m.outcomesOf.LoadOrStore(cluster, c)
 }
@@ -59,6 +68,8 @@ func (m *Metrics) Outcome(cluster string, outcome RequestOutcome) {
 	case outcome == RequestClusterFailed, outcome == RequestKuberelayFailed:
 		c.failedAt.Store(time.Now().UnixNano())
 		c.latest.Store(latest<<1 | 1)
+	case c.isolated[outcome] != nil:
+		c.isolated[outcome].Inc()
 	case outcome == RequestServed && latest != 0:
 		c.latest.Store(latest << 1)
 	}

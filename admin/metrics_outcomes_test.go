@@ -14,11 +14,13 @@ func TestOutcomesBeginAtZeroAndOnlyForKnownClusters(t *testing.T) {
 	m.Host(func() (map[string]bool, bool) { return map[string]bool{"prod": false}, true })
 	m.Outcome("made-up", RequestRefused)
 	m.Outcome("prod", RequestServed)
+	m.Outcome("prod", RequestAggregatedAPIError)
 	m.Limited("script")
 	w := httptest.NewRecorder()
 	(&pages{options: Options{Registry: m.Registry(), MetricsOnly: true}}).handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	for text, want := range map[string]bool{
-		`"failed_by_cluster"} 0`: true, `"served"} 1`: true, `{client="script"} 1`: true, `can_serve{cluster="prod"} 0`: true, "host_drained 1\n": true, "made-up": false,
+		`"failed_by_kuberelay"} 0`: true, `"failed_by_cluster"} 1`: true, `"aggregated_api"} 1`: true, `"invalid_request"} 0`: true,
+		`"served"} 1`: true, `{client="script"} 1`: true, `can_serve{cluster="prod"} 0`: true, "host_drained 1\n": true, "made-up": false,
 	} {
 		if strings.Contains(w.Body.String(), text) != want {
 			t.Errorf("the metrics have %s: %v", text, !want)

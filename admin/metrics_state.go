@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 // GaugeState is the state of a process at one scrape.
@@ -32,6 +34,7 @@ type stateGauges struct{ *Metrics }
 func (g stateGauges) stored() []prometheus.Collector {
 	return []prometheus.Collector{
 		g.upstreamState, g.breakerState, g.upstreamInfo, g.upstreamFailing, g.upstreamClients,
+		g.upstreamPrivate, g.failoverLost,
 		g.inFlight, g.sharedWatches, g.sharedClients, g.credentialExpiry,
 		g.serve.reloadOK, g.serve.reloadAt, g.serve.revoked, g.serve.noticesWaiting,
 	}
@@ -56,6 +59,7 @@ func (g stateGauges) Collect(to chan<- prometheus.Metric) {
 	metricsGuard.Do(func() {
 		s := (*read)()
 		g.collectUpstreams(to, s.Clusters)
+		g.collectFailover(to, s.Clusters)
 		g.collectLoad(to, s.Clusters)
 		g.collectExpiries(to, s.CredentialExpiries)
 		to <- constGauge(g.serve.revoked.Desc(), float64(s.Revoked))
@@ -78,6 +82,7 @@ func (g stateGauges) collectUpstreams(to chan<- prometheus.Metric, clusters []Cl
 	health := descOf(g.upstreamState)
 	breaker := descOf(g.breakerState)
 	failing := descOf(g.upstreamFailing)
+	private := descOf(g.upstreamPrivate)
 	clients := descOf(g.upstreamClients)
 	version := descOf(g.upstreamInfo)
 	for key, u := range byLabels {
@@ -88,10 +93,24 @@ func (g stateGauges) collectUpstreams(to chan<- prometheus.Metric, clusters []Cl
 			to <- boolGauge(breaker, state == u.Breaker, key.cluster, key.upstream, state)
 		}
 		to <- boolGauge(failing, u.Failing != nil, key.cluster, key.upstream)
+		to <- boolGauge(private, cause.Cause(u.Cause) == cause.Private, key.cluster, key.upstream)
 		to <- constGauge(clients, float64(u.Clients), key.cluster, key.upstream)
 		if u.Version != "" {
 			to <- constGauge(version, 1, key.cluster, key.upstream, label(u.Version), label(u.APIVersion))
 		}
+	}
+}
+
+func (g stateGauges) collectFailover(to chan<- prometheus.Metric, clusters []ClusterStatus) {
+	byLabel := make(map[string]bool)
+	for _, c := range clusters {
+		if c.FailoverLost != nil {
+			byLabel[label(c.Name)] = *c.FailoverLost
+		}
+	}
+	desc := descOf(g.failoverLost)
+	for name, lost := range byLabel {
+		to <- boolGauge(desc, lost, name)
 	}
 }
 

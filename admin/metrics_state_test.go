@@ -67,8 +67,35 @@ func TestAStateGivesTheSameGaugesAsTheSetters(t *testing.T) {
 			NoticesWaiting:     3,
 		}
 	})
-	if diff := cmp.Diff(scrapeGauges(t, set), scrapeGauges(t, read)); diff != "" {
+	want := scrapeGauges(t, set)
+	want["upstream_private prod a"], want["upstream_private prod b"] = 0, 0 // they have no setter
+	if diff := cmp.Diff(want, scrapeGauges(t, read)); diff != "" {
 		t.Errorf("(-set +read):\n%s", diff)
+	}
+}
+
+func TestTheGaugesRepeatTheConclusionsOfTheStatus(t *testing.T) {
+	m := NewMetrics(Build{})
+	m.Gauges(func() GaugeState {
+		return GaugeState{Clusters: []ClusterStatus{
+			{Name: "lost", FailoverLost: new(true)},
+			{Name: "managed", FailoverLost: new(false), Upstreams: []UpstreamStatus{{ID: "a", State: "DOWN", Cause: "private"}}},
+			{Name: "starting"},
+		}}
+	})
+	m.Expiries(func() []CertificateStatus {
+		return []CertificateStatus{{Kind: "listener", Name: "l", ExpiresAt: time.Unix(9, 0), DueAt: time.Unix(7, 0)}}
+	}, func() []CredentialStatus { return nil })
+	got := scrapeGauges(t, m)
+	for series, want := range map[string]float64{
+		"failover_lost lost": 1, "failover_lost managed": 0, "upstream_private managed a": 1, "certificate_due_timestamp_seconds listener l": 7,
+	} {
+		if value, has := got[series]; !has || value != want {
+			t.Errorf("%s is %v (present: %t), want %v", series, value, has, want)
+		}
+	}
+	if _, has := got["failover_lost starting"]; has {
+		t.Error("the gauge exists before anything is known")
 	}
 }
 

@@ -102,6 +102,8 @@ type ClusterStatus struct {
 	Failover string `json:"failover,omitempty"`
 	// HasFailover says the same for programs. It is absent while Failover is empty, and up to v0.12.0.
 	HasFailover *bool `json:"hasFailover,omitempty"`
+	// FailoverLost is true if a server has failed, and at most one is usable. It is absent while Failover is empty, and up to v0.13.0.
+	FailoverLost *bool `json:"failoverLost,omitempty"`
 	// ViaHosts is true if the upstreams are kuberelay hosts instead of API servers.
 	ViaHosts bool `json:"viaHosts,omitempty"`
 }

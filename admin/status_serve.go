@@ -52,6 +52,8 @@ type ClientStatus struct {
 	Covers string `json:"covers,omitempty"`
 	// RevokedAs is the revoked name that refuses this client, if its own name is not revoked.
 	RevokedAs string `json:"revokedAs,omitempty"`
+	// Owner is the client of a revoked certificate or token, if the host that revoked it knew that.
+	Owner string `json:"owner,omitempty"`
 }
 
 // CredentialStatus is one configured credential, or that of a kubeconfig, without its secret.

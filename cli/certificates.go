@@ -16,10 +16,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -184,7 +184,7 @@ func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted admin.
 	}
 	switch _, err := commonNameOf(cfg, client); {
 	case len(all) > 0:
-		text = "\nThese certificates work " + again + ". If one was stolen, revoke it for good with kuberelay revoke NAME.\n" + certificatesTable(all)
+		text = "\nThese certificates work " + again + ". If one was stolen, revoke it for good with kuberelay revoke NAME" + c.flags(cmd) + ".\n" + certificatesTable(all)
 	case recorded > 0:
 		text = "\nThis makes no certificate on record valid again on this host.\n"
 	case err == nil:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -64,6 +65,17 @@ func (c *control) client(cmd *cobra.Command) (*admin.Client, error) {
 		return admin.NewClient(c.socket), nil
 	}
 	return controlClientOf(c.config)
+}
+
+// flags returns the flags by which a suggested command reaches the same process, each with a space before it.
+func (c *control) flags(cmd *cobra.Command) (text string) {
+	if c.config != "" {
+		text = configFlag(message.ShellWord(c.config))
+	}
+	if cmd.Flags().Changed("control-socket") {
+		text += " --control-socket=" + message.ShellWord(c.socket)
+	}
+	return text
 }
 
 // controlClientOf returns a client for the process that uses a configuration file. The caller closes it.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -95,7 +96,10 @@ func drainCommand(
 			if _, err := fmt.Fprintf(out, "%s%s of cluster %s %s.\n", level, server, args[0], describe(effect)); err != nil {
 				return err
 			}
-			return writeHosts(s, effect.Hosts, describeHost)
+			err = writeHosts(s, effect.Hosts, describeHost)
+			status, _ := client.Status(ctx) // the change has succeeded in any case
+			writeOutcome(s, otherAddressWarnings(status, args[0], server), "")
+			return err
 		})
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -103,6 +107,33 @@ func drainCommand(
 	}
 	c.addFlags(cmd.Flags())
 	return cmd
+}
+
+// otherAddressWarnings names the undrained addresses through which a drained server may still get requests. A server
+// that is DOWN gets none, and may never be undrained.
+func otherAddressWarnings(s admin.Status, cluster, server string) (warnings []string) {
+	i := slices.IndexFunc(s.Clusters, func(c admin.ClusterStatus) bool { return c.Name == cluster })
+	if i < 0 {
+		return nil
+	}
+	inUse := slices.DeleteFunc(slices.Clone(s.Clusters[i].Upstreams), func(u admin.UpstreamStatus) bool {
+		return u.State == "DOWN" || u.Through != ""
+	})
+	i = slices.IndexFunc(inUse, func(u admin.UpstreamStatus) bool { return u.Draining && (u.ID == server || u.Name == server) })
+	if i < 0 {
+		return nil
+	}
+	var others []string
+	for _, u := range inUse {
+		if !u.Draining && u.Alias != inUse[i].Alias {
+			others = append(others, u.ID)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the same API server may still get requests through %s. "+
+		"If it must get none, also drain each address that leads to it, and undrain them all afterwards", message.List(others))}
 }
 
 // drainable returns the names that can follow args: clusters, then the cluster's

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

@@ -104,15 +104,15 @@ COMMAND alice --lift`,
 				}
 				err = writeHosts(s, done.Hosts, describeHostEnded)
 				fmt.Fprint(s.out, describeEndedSessions(done))
-				fmt.Fprint(s.out, describeNamesakes(done))
-				fmt.Fprint(s.out, describeUID(done))
+				fmt.Fprint(s.out, describeNamesakes(done, c.flags(cmd)))
+				fmt.Fprint(s.out, describeUID(done, c.flags(cmd)))
 				fmt.Fprint(s.err, describeUnshared(done))
 				if other := message.OneLine(done.Similar); other != "" {
 					err = errors.Join(err,
-						fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s",
-							other, message.ShellWord(other)))
+						fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s%s",
+							other, message.ShellWord(other), c.flags(cmd)))
 				}
-				return errors.Join(err, omittedError(done))
+				return errors.Join(err, omittedError(done, c.flags(cmd)))
 			})
 		},
 	}
@@ -163,7 +163,7 @@ func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Cl
 		return err
 	}
 	err = writeHosts(s, done.Hosts, describeApplied)
-	fmt.Fprint(s.out, describeRemaining(done))
+	fmt.Fprint(s.out, describeRemaining(done, c.flags(cmd)))
 	if err != nil || done.Unchanged {
 		return err
 	}
@@ -171,14 +171,14 @@ func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Cl
 }
 
 // describeRemaining gives the command that lifts each revocation that still applies after a lift.
-func describeRemaining(l admin.Lifted) string {
+func describeRemaining(l admin.Lifted, flags string) string {
 	if l.Remaining == "" {
 		return ""
 	}
 	var b strings.Builder
 	b.WriteString("Other revocations still refuse some or all of its credentials. If one is no longer needed for anybody, lift it:\n")
 	for name := range strings.SplitSeq(l.Remaining, "\n") {
-		fmt.Fprintf(&b, "  kuberelay revoke %s --lift\n", message.ShellWord(message.OneLine(name)))
+		fmt.Fprintf(&b, "  kuberelay revoke %s --lift%s\n", message.ShellWord(message.OneLine(name)), flags)
 	}
 	return b.String()
 }
@@ -249,21 +249,21 @@ func describeEndedSessions(r admin.Revoked) string {
 }
 
 // describeNamesakes gives the command that revokes each namesake of a revoked client.
-func describeNamesakes(r admin.Revoked) string {
+func describeNamesakes(r admin.Revoked, flags string) string {
 	if r.Namesakes == "" {
 		return ""
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "The user name %s is still served through other clients. If that is the same user, also run:\n", r.Client)
 	for name := range strings.SplitSeq(r.Namesakes, "\n") {
-		fmt.Fprintf(&b, "  kuberelay revoke %s\n", message.ShellWord(message.OneLine(name)))
+		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(message.OneLine(name)), flags)
 	}
 	return b.String()
 }
 
 // omittedError names the credentials that a removed client has lost to others; nil if there are none. Only the
 // operator knows whether they have changed hands.
-func omittedError(r admin.Revoked) error {
+func omittedError(r admin.Revoked, flags string) error {
 	if r.Omitted == "" {
 		return nil
 	}
@@ -272,13 +272,13 @@ func omittedError(r admin.Revoked) error {
 		"If that is not what you want, revoke those clients too:", r.Client)
 	for line := range strings.SplitSeq(r.Omitted, "\n") {
 		credential, client, _ := strings.Cut(message.OneLine(line), " ")
-		fmt.Fprintf(&b, "\n  kuberelay revoke %s    # it has %s", message.ShellWord(client), credential)
+		fmt.Fprintf(&b, "\n  kuberelay revoke %s%s    # it has %s", message.ShellWord(client), flags, credential)
 	}
 	return errors.New(b.String())
 }
 
 // describeUID says whom a revoked uid refuses. Hosts may give the same uid to different accounts.
-func describeUID(r admin.Revoked) string {
+func describeUID(r admin.Revoked, flags string) string {
 	if revocable.Name(r.Client).Kind() != revocable.UID {
 		return ""
 	}
@@ -290,7 +290,7 @@ func describeUID(r admin.Revoked) string {
 	}
 	if r.Hosts != nil {
 		text += "Every host refuses that number, whoever has it there. If your hosts' uids differ, revoke the user by name instead, " +
-			"as in kuberelay revoke " + name + ", and lift this revocation.\n"
+			"as in kuberelay revoke " + name + flags + ", and lift this revocation.\n"
 	}
 	return text
 }

@@ -86,7 +86,8 @@ func TestRevokeNamesTheNamesakesOfAClient(t *testing.T) {
 		testdaemon.ClientOf(c, "local").Grants[0].Impersonate.User = "alice"
 	})
 	got := execute(t, command(t, "kuberelay", "revoke", "alice", "--control-socket", r.Path("control.sock")))
-	if got.code != 0 || !strings.Contains(got.stdout, "\n  kuberelay revoke bob\n  kuberelay revoke local\n") {
+	flag := " --control-socket=" + r.Path("control.sock")
+	if got.code != 0 || !strings.Contains(got.stdout, "\n  kuberelay revoke bob"+flag+"\n  kuberelay revoke local"+flag+"\n") {
 		t.Errorf("%+v, want 0 and a command for each namesake", got)
 	}
 	if err := r.Get(testdaemon.Pods, testdaemon.BobToken); err != nil {
@@ -117,14 +118,15 @@ func TestRevokeWarnsOfCredentialsThatPeersDidNotGet(t *testing.T) {
 
 func TestRevokeSaysWhatANameDoesNotCover(t *testing.T) {
 	for want, done := range map[string]admin.Revoked{
-		"  kuberelay revoke nightly    # it has commonName:job\n": {Client: "bob", Omitted: "commonName:job nightly"},
-		"On this host, uid:1001 is the user ann.\n":               {Client: "uid:1001", UnixUser: "ann"},
-		"as in kuberelay revoke ann, and lift":                    {Client: "uid:1001", UnixUser: "ann", Hosts: &admin.Hosts{}},
+		"  kuberelay revoke nightly FLAG    # it has commonName:job\n": {Client: "bob", Omitted: "commonName:job nightly"},
+		"On this host, uid:1001 is the user ann.\n":                    {Client: "uid:1001", UnixUser: "ann"},
+		"as in kuberelay revoke ann FLAG, and lift":                    {Client: "uid:1001", UnixUser: "ann", Hosts: &admin.Hosts{}},
 	} {
 		process := newOperated(t, admin.Status{}, nil, func(ops *admin.Operations) {
 			ops.Order = func(context.Context, admin.RevokeOrder) (admin.Revoked, error) { return done, nil }
 		})
 		got := process.execute(t, "revoke", done.Client)
+		want = strings.Replace(want, "FLAG", "--control-socket="+process.socket, 1)
 		if (got.code != 0) != (done.Omitted != "") || !strings.Contains(got.stdout+got.stderr, want) || strings.Contains(got.stdout, "Every host") != (done.Hosts != nil) {
 			t.Errorf("%+v, want %q", got, want)
 		}

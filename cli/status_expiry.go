@@ -6,17 +6,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 )
 
 // certificateRows lists the certificates in use, and marks those that are due for renewal.
 func certificateRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, c := range s.Certificates {
 		renew := ""
-		switch left := c.ExpiresAt.Sub(now); {
-		case left <= 0:
+		switch {
+		case !now.Before(c.ExpiresAt):
 			renew = "NOW"
-		case left < expiry.Soon:
+		case diagnosis.IsDue(c, now):
 			renew = "SOON"
 		}
 		rows = append(rows, []any{c.Kind, c.Name, expiresIn(c.ExpiresAt, now), renew})

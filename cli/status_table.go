@@ -274,6 +274,9 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 		case c.Revoked:
 			revoked = duration.HumanDuration(c.RevokedUntil.Sub(now)) + " left"
 		}
+		if c.Owner != "" {
+			revoked += " (of " + c.Owner + ")"
+		}
 		row := []any{c.Name, c.InFlight, c.Watches, c.Upgrades, c.Requests, age(c.LastSeen, now), revoked}
 		if c.Revoked {
 			revokedRows = append(revokedRows, row)

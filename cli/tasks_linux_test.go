@@ -132,6 +132,7 @@ func TestReissueSaysWhatMayStillWork(t *testing.T) {
 	if !strings.Contains(read(t, m.path("state.json")), "ticket-1234") {
 		t.Error("the reason of an earlier revocation is lost")
 	}
+	m.second.expect(0, stolen+` .*until lifted \(of alice\)`, "status")
 	m.stopSecond()
 	m.expect(1, `(?s)no response from .*\n  kuberelay revoke alice --config.*Removed alice.*1f.json is damaged`, "users remove alice --revoke")
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -129,7 +129,7 @@ func (r *userRevocation) report(s streams) {
 		_ = writeHosts(streams{out: s.err, err: s.err}, &admin.Hosts{Applied: hosts.Applied}, describeHostEnded) // see writeOutcome
 		fmt.Fprint(s.err, r.describeUnconfirmed(hosts.Silent))
 	}
-	fmt.Fprint(s.err, describeEndedSessions(*r.done), describeNamesakes(*r.done), describeUnshared(*r.done))
+	fmt.Fprint(s.err, describeEndedSessions(*r.done), describeNamesakes(*r.done, configFlag(message.ShellWord(r.file))), describeUnshared(*r.done))
 }
 
 // describeUnconfirmed gives the commands for the hosts that have not responded, where this command would be refused.

@@ -4,14 +4,19 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"path/filepath"
+	"slices"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/webhook"
@@ -55,9 +60,23 @@ func newDecisions(b *base, cs *clients) (*decisions, error) {
 	})
 	d.enforcer.Grants = d.grants
 	d.revocations = revocation.New(d.enforcer, revocation.Options{
-		Store: d.store, Access: &cs.access, Aliases: d.grants.Aliases,
+		Store: d.store, Access: &cs.access, Aliases: d.grants.Aliases, Owner: d.ownerOf,
 	})
 	return d, nil
+}
+
+// ownerOf returns the client that has a token, or for which this host has issued a certificate; otherwise "".
+func (d *decisions) ownerOf(name revocable.Name) string {
+	if name.Kind() == revocable.Certificate && d.options.ConfigFile != "" {
+		return issued.ClientOf(filepath.Dir(d.options.ConfigFile), name)
+	}
+	clients := d.current.Load().config.Clients
+	for i := range clients {
+		if slices.ContainsFunc(clients[i].Match, func(m identify.Match) bool { return m.TokenSHA256 != "" && revocable.OfToken(m.TokenSHA256) == name }) {
+			return clients[i].Name
+		}
+	}
+	return ""
 }
 
 func (d *decisions) newWebhook() *webhook.Notifier {

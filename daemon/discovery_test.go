@@ -55,7 +55,7 @@ func TestServersBehindAProxyAreNotUsed(t *testing.T) {
 	r := testdaemon.Start(t, []*fakeapi.Server{front}, func(cfg *config.Configuration) {
 		cfg.Clusters[0].Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: 50 * time.Millisecond}
 	})
-	const word = "the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it"
+	const word = "the kubeconfig's server is taken for a proxy; requests go to it, and not to the addresses that the cluster lists"
 	r.Await("word of the proxy in the log", func() bool { return r.Logs.FilterMessage(word).Len() > 0 })
 	awaitLookups := func() {
 		const lookup = "GET /apis/discovery.k8s.io/v1/namespaces/default/endpointslices"

@@ -7,15 +7,16 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 )
 
 // certificates lists the certificates in use. If a file has changed but cannot be used, the list
 // still has its earlier certificate.
 func (r *statusReporter) certificates() (all []admin.CertificateStatus) {
 	g := r.current.Load()
-	add := func(kind, name string, expires time.Time) {
-		if !expires.IsZero() {
-			all = append(all, admin.CertificateStatus{Kind: kind, Name: name, ExpiresAt: expires.UTC()})
+	add := func(kind, name string, dates expiry.Dates) {
+		if !dates.Expires.IsZero() {
+			all = append(all, admin.CertificateStatus{Kind: kind, Name: name, ExpiresAt: dates.Expires.UTC(), DueAt: dates.Due.UTC()})
 		}
 	}
 	for i, l := range g.listeners {

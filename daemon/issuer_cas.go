@@ -1,8 +1,6 @@
 package daemon
 
 import (
-	"time"
-
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
@@ -12,12 +10,12 @@ import (
 // issuerCAs are the CAs of a generation's OpenID Connect issuers, by file path.
 type issuerCAs struct {
 	text    map[string][]byte
-	expires map[string]time.Time // only for issuers that a client has
+	expires map[string]expiry.Dates // only for issuers that a client has
 }
 
 // readIssuerCAs reads the CA files. An unusable one keeps its content from the old generation, which may be nil.
 func readIssuerCAs(c *config.Configuration, old *generation) issuerCAs {
-	all := issuerCAs{text: make(map[string][]byte), expires: make(map[string]time.Time)}
+	all := issuerCAs{text: make(map[string][]byte), expires: make(map[string]expiry.Dates)}
 	for _, path := range configdiff.AllIssuerCAFiles(c) {
 		_, text, err := pemcert.ReadIssuerCA(path) // the start or the reload reports the error
 		if err != nil && old != nil {

@@ -42,8 +42,10 @@ func kubeconfigCredentialCause(state cluster.CredentialState, isUnavailable, use
 	switch {
 	case state.Stale:
 		return cause.KubeconfigUntried
-	case usedByClients && isUnavailable:
+	case usedByClients && state.Err != nil:
 		return cause.KubeconfigUnavailable
+	case usedByClients && isUnavailable: // it is still sent
+		return cause.KubeconfigExpired
 	case usedByClients:
 		return cause.CredentialRefused
 	case state.Refused && state.Omitted:

@@ -214,7 +214,7 @@ func TestPeopleOfARevokedClientAreShownSo(t *testing.T) {
 			t.Errorf("%s, whom nobody can be, was lifted", name)
 		}
 	}
-	const why = "dev/corp:ann is refused because dev is revoked: kuberelay revoke dev --lift"
+	const why = "dev/corp:ann is refused because dev is revoked: repeat the command with that name"
 	if err := r.Daemon.Unrevoke("dev/corp:ann"); err == nil || err.Error() != why {
 		t.Errorf("a person of a revoked client: %v, want %s", err, why)
 	}

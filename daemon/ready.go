@@ -107,7 +107,7 @@ func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
 	}
 	for _, l := range g.listeners {
 		expires, _ := l.Expiries()
-		h.AddListener(&readiness.Listener{Config: l.Config(), Addr: l.Addr(), Expires: expires})
+		h.AddListener(&readiness.Listener{Config: l.Config(), Addr: l.Addr(), Expires: expires.Expires})
 	}
 	for _, issuer := range access.Directory.Issuers() {
 		if s := issuer.State(); s.Keys == 0 {

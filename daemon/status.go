@@ -7,6 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip/wire"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
@@ -269,7 +270,9 @@ func clientsOf(a *admission.Access) []admin.ClientStatus {
 	}
 	for name, until := range a.Revoked { // adds revoked client credentials, inactive people and removed clients
 		if !listed[name] && (until.IsZero() || now.Before(until)) {
-			clients = append(clients, admin.ClientStatus{Name: name, Revoked: true, RevokedUntil: until, Covers: a.Records[name].Text()})
+			clients = append(clients, admin.ClientStatus{
+				Name: name, Revoked: true, RevokedUntil: until, Covers: a.Records[name].Text(), Owner: revocable.Owner(a.Records[name]),
+			})
 		}
 	}
 	return clients

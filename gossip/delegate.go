@@ -156,21 +156,28 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-// NotifyConflict implements [memberlist.ConflictDelegate].
+// NotifyConflict implements [memberlist.ConflictDelegate]. A node that returns with another address has such a
+// conflict with its dead predecessor, so [udpCheck.checkConflicts] reports it only if both respond.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
+	d.known.mu.Lock()
+	defer d.known.mu.Unlock()
+	conflict := nameConflict{address: other.Address(), existing: existing.Address(), seen: time.Now()}
+	if p := d.known.peerTable.peers[existing.Name]; p != nil {
+		p.nameConflict = conflict
+	}
+	if existing.Name == d.known.name {
+		d.known.peerTable.nameConflict = conflict
+	}
+}
+
+// reportConflict counts and logs a conflict between two nodes that respond.
+func (d *delegate) reportConflict(name string, conflict nameConflict) {
 	d.metrics.conflicts.Inc()
 	d.known.mu.Lock()
 	defer d.known.mu.Unlock()
-	now := time.Now()
-	if p := d.known.peerTable.peers[existing.Name]; p != nil {
-		p.nameConflict = nameConflict{other.Address(), now}
-	}
-	if existing.Name == d.known.name {
-		d.known.peerTable.nameConflict = nameConflict{other.Address(), now}
-	}
-	if d.known.peerTable.logConflict(existing.Name, now) {
+	if d.known.peerTable.logConflict(name, time.Now()) {
 		d.log.Error("two nodes have the same name: change gossip.nodeName on one of them",
-			zap.String("name", existing.Name), zap.String("address", existing.Address()), zap.String("other", other.Address()))
+			zap.String("name", name), zap.String("address", conflict.existing), zap.String("other", conflict.address))
 	}
 }
 

@@ -106,6 +106,11 @@ func TestAReplacedHostIsAcceptedSoonAndIsNoDuplicate(t *testing.T) {
 		within(t, 15*time.Second, "the end of the conflict", func() bool {
 			return a.peer("c").Rival == "" && b.peer("c").Rival == "" && next.Snapshot().Rival == ""
 		})
+		for _, n := range []*node{a, b, next} {
+			if conflicts := n.metric("name_conflicts_total", ""); conflicts > 0 {
+				t.Errorf("a host has reported %v conflicts with a dead host", conflicts)
+			}
+		}
 	})
 }
 

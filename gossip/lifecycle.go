@@ -92,7 +92,10 @@ func (m *Mesh) Start(ctx context.Context) error {
 
 // findPeers starts the loops that need an open endpoint.
 func (m *Mesh) findPeers(ctx context.Context) {
-	check := udpCheck{known: m.known, endpoint: m.endpoint, profile: m.options.Profile, found: m.endpoint.delegate.noteUDP}
+	check := udpCheck{
+		known: m.known, endpoint: m.endpoint, profile: m.options.Profile,
+		found: m.endpoint.delegate.noteUDP, conflict: m.endpoint.delegate.reportConflict,
+	}
 	searchGuard.GoLoopIn(ctx, &m.life.loops, func() { m.expected.search.Run(ctx, m.endpoint) })
 	reachabilityGuard.GoLoopIn(ctx, &m.life.loops, func() { check.run(ctx, m.options.Pulse.Beat("check of UDP")) })
 }

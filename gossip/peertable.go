@@ -48,8 +48,9 @@ func (p *peer) node() *memberlist.Node {
 
 // nameConflict is another node with the same name.
 type nameConflict struct {
-	address string
-	seen    time.Time
+	address  string
+	existing string // the address of the node that had the name first
+	seen     time.Time
 }
 
 // nameConflictTTL is how long a conflict of names is shown after it was last seen.

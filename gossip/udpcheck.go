@@ -20,7 +20,8 @@ type udpCheck struct {
 	known    *meshState
 	endpoint *endpoint
 	profile  Profile
-	found    func(name, state string) // gets the result for each peer
+	found    func(name, state string)          // gets the result for each peer
+	conflict func(name string, _ nameConflict) // gets each conflict of names in which both nodes respond
 }
 
 // run checks all peers periodically, until ctx ends.
@@ -71,22 +72,30 @@ func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort
 	return UDPBlocked
 }
 
-// checkConflicts forgets each name conflict in which the other node no longer responds. A node that replaces
-// another sees such a conflict with its predecessor.
+// checkConflicts reports each name conflict in which both nodes respond, and forgets it if the other node does not. A
+// node that replaces another sees such a conflict with its predecessor.
 func (c udpCheck) checkConflicts(ctx context.Context, beat *stall.Beat) {
-	for name, conflict := range c.conflicts() {
-		beat.Within(3*c.profile.ProbeInterval + c.profile.StreamTimeout)
+	for name, stored := range c.conflicts() {
 		c.known.mu.Lock()
-		address, err := netip.ParseAddrPort(conflict.address)
+		conflict := *stored
 		c.known.mu.Unlock()
-		if err != nil || !c.endpoint.allowed.Allows(address.Addr()) || c.reach(ctx, name, address) != UDPUnknown {
-			continue
+		isGone := func(text string) bool {
+			beat.Within(3*c.profile.ProbeInterval + c.profile.StreamTimeout)
+			address, err := netip.ParseAddrPort(text)
+			return err == nil && c.endpoint.allowed.Allows(address.Addr()) && c.reach(ctx, name, address) == UDPUnknown
 		}
-		c.known.mu.Lock()
-		if conflict.address == address.String() {
-			*conflict = nameConflict{}
+		switch {
+		case conflict.address == "":
+			// The other node has just replaced the peer.
+		case isGone(conflict.address):
+			c.known.mu.Lock()
+			if stored.address == conflict.address {
+				*stored = nameConflict{}
+			}
+			c.known.mu.Unlock()
+		case name == c.known.name || !isGone(conflict.existing):
+			c.conflict(name, conflict)
 		}
-		c.known.mu.Unlock()
 	}
 }
 

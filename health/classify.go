@@ -80,7 +80,7 @@ var socketErrors = map[neterr.Kind]struct {
 	neterr.Reset:              {Reset, "connection reset"},
 	neterr.BrokenPipe:         {Reset, "connection closed by the server"},
 	neterr.Aborted:            {Reset, "connection aborted"},
-	neterr.ProcessOutOfFiles:  {Local, "this process has no file descriptor left (raise its limit)"},
+	neterr.ProcessOutOfFiles:  {Local, "this process has no file descriptor left"},
 	neterr.HostOutOfFiles:     {Local, "this host has no file descriptor left"},
 	neterr.NoLocalAddress:     {Local, "this host has no local port or address left"},
 	neterr.OutOfBuffers:       {Local, "this host has no socket buffer left"},
@@ -95,37 +95,28 @@ func alertKind(alert *net.OpError) (ResultKind, string) {
 	return Protocol, "TLS alert from the server: " + text
 }
 
-// certificateReason explains why a server's or an egress proxy's certificate does not verify, and
-// what to do.
+// certificateReason explains why a server's or an egress proxy's certificate does not verify. Package cause has
+// the remedies.
 func certificateReason(err error, now time.Time) string {
 	if e, ok := errors.AsType[*neterr.ProxyError](err); ok {
-		return fmt.Sprintf("certificate of the egress proxy %s does not verify (%s): "+
-			"check the name in its URL, and add the proxy's CA to the kubeconfig's certificate-authority",
-			e.Address, oneLine(e.Err.Error()))
+		return fmt.Sprintf("certificate of the egress proxy %s does not verify (%s)", e.Address, oneLine(e.Err.Error()))
 	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
-		return fmt.Sprintf("certificate %s is for %s, not for %s: "+
-			"add that name to the server's certificate, or set tls-server-name to one that it has",
-			subject(e.Certificate), names(e.Certificate), e.Host)
+		return fmt.Sprintf("certificate %s is for %s, not for %s", subject(e.Certificate), names(e.Certificate), e.Host)
 	}
 	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		cert := e.Cert
 		if v, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(v.UnverifiedCertificates) > 0 {
 			cert = v.UnverifiedCertificates[0]
 		}
-		return fmt.Sprintf("certificate %s, issued by %s, is not signed by the cluster's CA: "+
-			"is it a server of this cluster? If so, correct certificate-authority in the kubeconfig",
-			subject(cert), issuer(cert))
+		return fmt.Sprintf("certificate %s, issued by %s, is not signed by the cluster's CA", subject(cert), issuer(cert))
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
 		if e.Reason == x509.Expired && e.Cert != nil {
 			if now.Before(e.Cert.NotBefore) {
-				return fmt.Sprintf("certificate %s is not valid before %s: check this host's clock",
-					subject(e.Cert), stamp(e.Cert.NotBefore))
+				return fmt.Sprintf("certificate %s is not valid before %s", subject(e.Cert), stamp(e.Cert.NotBefore))
 			}
-			return fmt.Sprintf("certificate %s expired on %s: "+
-				"renew it on the server (kubeadm certs renew), or check this host's clock",
-				subject(e.Cert), stamp(e.Cert.NotAfter))
+			return fmt.Sprintf("certificate %s expired on %s", subject(e.Cert), stamp(e.Cert.NotAfter))
 		}
 		return fmt.Sprintf("certificate %s is not valid: %s", subject(e.Cert), oneLine(e.Error()))
 	}

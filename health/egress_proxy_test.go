@@ -16,7 +16,7 @@ func TestAProbeSaysWhoseCertificateIsNotTrusted(t *testing.T) {
 	egress := fakeapi.NewEgressProxy(t, "https", "127.0.0.1")
 	for want, trusted := range map[string][]byte{
 		"certificate of the egress proxy " + egress.URL.Host: nil,
-		"is it a server of this cluster?":                    egress.CAPEM,
+		"is not signed by the cluster's CA":                  egress.CAPEM,
 	} {
 		config := &tls.Config{RootCAs: x509.NewCertPool()}
 		config.RootCAs.AppendCertsFromPEM(trusted)

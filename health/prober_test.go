@@ -160,19 +160,19 @@ func TestProbeVerifiesTheCertificate(t *testing.T) {
 		{"good by tls-server-name", issue(ca, "kubernetes", -day, day), &tls.Config{RootCAs: ca.Pool(), ServerName: "kubernetes"}, Pass, []string{"passes"}},
 		{
 			"of another CA", issue(other, "127.0.0.1", -day, day), &tls.Config{RootCAs: ca.Pool()}, Certificate,
-			[]string{`"CN=kube-apiserver"`, `"CN=other-ca"`, "not signed by the cluster's CA", "certificate-authority"},
+			[]string{`"CN=kube-apiserver"`, `"CN=other-ca"`, "not signed by the cluster's CA"},
 		},
 		{
 			"of another name", issue(ca, "elsewhere", -day, day), &tls.Config{RootCAs: ca.Pool()}, Certificate,
-			[]string{`"CN=kube-apiserver"`, "is for elsewhere, not for 127.0.0.1", "tls-server-name"},
+			[]string{`"CN=kube-apiserver"`, "is for elsewhere, not for 127.0.0.1"},
 		},
 		{
 			"expired", issue(ca, "127.0.0.1", -day, -time.Hour), &tls.Config{RootCAs: ca.Pool()}, Certificate,
-			[]string{`"CN=kube-apiserver"`, "expired on 20", "renew it"},
+			[]string{`"CN=kube-apiserver"`, "expired on 20"},
 		},
 		{
 			"not yet valid", issue(ca, "127.0.0.1", time.Hour, day), &tls.Config{RootCAs: ca.Pool()}, Certificate,
-			[]string{"is not valid before 20", "clock"},
+			[]string{"is not valid before 20"},
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {

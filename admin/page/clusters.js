@@ -2,7 +2,7 @@
 
 import { fill, Table } from './dom.js';
 import { $, ago, label, right, small, state } from './parts.js';
-import { alike, key } from './routes.js';
+import { alike, isPrivate, key } from './routes.js';
 import * as words from './words.js';
 
 const searchable = 4; // clusters, from which on there is a search
@@ -59,12 +59,13 @@ const fine = 4;
 function rank(c, routesOf) {
   if (!c.ready) return 0;
   if (c.failing || !c.upstreams.some(u => u.state === 'READY' && !u.through)) return 1;
-  if (c.upstreams.some(u => u.state !== 'READY' || u.breaker !== 'closed' || u.failing)) return 2;
-  return c.upstreams.some(u => u.draining || routesOf(c, u).some(r => r.level !== 'good')) ? 3 : fine;
+  const expected = c.upstreams.filter(u => !isPrivate(u));
+  if (c.failoverLost || expected.some(u => u.state !== 'READY' || u.breaker !== 'closed' || u.failing)) return 2;
+  return expected.some(u => u.draining || routesOf(c, u).some(r => r.level !== 'good')) ? 3 : fine;
 }
 
 function matches(c, routesOf, terms) {
-  const text = [c.name, c.ready ? '' : 'not served', ...c.upstreams.flatMap(u =>
+  const text = [c.name, c.ready ? '' : 'not served', c.failoverLost ? 'failover lost' : '', ...c.upstreams.flatMap(u =>
     [u.id, u.name, u.state, u.reason, u.version, u.draining ? 'drained' : '', u.failing ? 'failing' : '', ...routesOf(c, u).map(r => r.text)])].join(' ').toLowerCase();
   return terms.every(term => text.includes(term));
 }
@@ -81,7 +82,8 @@ function cluster(c, routesOf, alone, now) {
     d.section.append(d.heading, d.why, d.table.table);
     drawn.set(c.name, d);
   }
-  fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'), small(c.policy && `policy: ${c.policy}`),
+  fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'),
+    ...c.failoverLost ? [' ', label('warn', '!', 'failover lost')] : [], small(c.policy && `policy: ${c.policy}`),
     c.upstreams.some(u => u.apiVersion && u.apiVersion !== c.apiVersion) ? label('warn', '≠', `versions differ: ${c.apiVersion} is preferred`) : '');
   fill(d.why, c.ready ? small(c.failover ?? '') : c.reason ?? '');
   d.why.hidden = c.ready && !c.failover;
@@ -109,9 +111,15 @@ function server(u) {
     small(u.hostLatency > 0 && `${words.milliseconds(u.hostLatency)} to the cluster`)];
 }
 
+// shownState is not green for a server that passes its health checks but gets no requests, and not red for a private address.
+function shownState(u) {
+  if (isPrivate(u)) return label('off', '–', 'private');
+  return u.state === 'READY' && u.breaker !== 'closed' ? label('warn', '!', 'READY') : state(u.state);
+}
+
 function health(u, now) {
-  return [state(u.state), ' ', ago(u.since, now), u.draining ? label('warn', '‖', 'drained') : '',
-    u.failing ? label('warn', '!', 'failing') : '',
+  return [shownState(u), ' ', ago(u.since, now), u.draining ? label('warn', '‖', 'drained') : '',
+    u.failing || (u.state === 'READY' && u.breaker !== 'closed') ? label('warn', '!', 'failing') : '',
     u.unlisted ? label('warn', '‖', u.name ? 'no longer in DNS' : 'no longer listed') : '',
     u.weight < 1 && u.state === 'READY' ? label('warn', '↗', `slow start, ${Math.round(u.weight * 100)} %`) : '',
     small(u.state === 'READY' && u.breakerCause || u.reason)];

@@ -12,12 +12,15 @@ function route({ state, through, breaker }) {
 // servers are a cluster's API servers, each with the state of the route in use. The status
 // lists a route through a peer as another upstream.
 export function servers(c) {
-  return c.upstreams.filter(u => !u.through).map(u => {
+  return c.upstreams.filter(u => !u.through && !isPrivate(u)).map(u => {
     const others = u.state === 'DOWN' ? c.upstreams.filter(r => r.id === `${u.id} through ${r.through}` && r.state !== 'DOWN') : [];
     const used = others.find(r => r.state === 'READY') ?? others[0];
     return used ? { ...u, state: used.state, through: used.through, breaker: used.breaker } : u;
   });
 }
+
+// isPrivate reports whether only the cluster's load balancer can reach an address.
+export const isPrivate = u => u.cause === 'private';
 
 export const key = (cluster, upstream) => `${cluster}\n${upstream}`;
 

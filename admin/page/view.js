@@ -117,19 +117,26 @@ function admin(p) {
 }
 
 function clients(s, now) {
-  const active = s.clients.filter(c => c.requests > 0 || c.revoked || c.inFlight + c.watches + c.upgrades > 0);
-  const rest = Math.max(s.clientsTotal ?? 0, s.clients.length) - active.length;
+  const shown = s.clients.filter(c => c.requests > 0 || c.revoked || c.inFlight + c.watches + c.upgrades > 0);
+  const active = shown.filter(c => !isRevokedCredential(c));
+  const rest = Math.max(s.clientsTotal ?? 0, s.clients.length) - shown.length;
   // The status has the most active clients, so those that it omits are unseen only if a listed one is.
-  const others = active.length < s.clients.length ? `${words.plural(rest, 'other configured client')} not seen since startup.`
+  const others = shown.length < s.clients.length ? `${words.plural(rest, 'other configured client')} not seen since startup.`
     : `${words.plural(rest, 'other client')} not listed.`;
   list('clients', 'Clients and their usage', ['Client', { head: 'In flight', cls: right }, { head: 'Watches', cls: right }, { head: 'Upgrades', cls: right },
     { head: 'Requests', cls: right }, 'Seen', 'Access'],
   active.map(c => [c.name, { cls: 'id', text: c.name }, words.number(c.inFlight), words.number(c.watches), words.number(c.upgrades), words.number(c.requests),
     ago(c.lastSeen, now, ' ago'), !c.revoked ? 'allowed'
-      : [label('bad', '✗', 'revoked'), small(c.revokedUntil ? `for ${words.span((Date.parse(c.revokedUntil) - now) / 1000)} more` : 'until lifted'),
+      : [label('bad', '✗', 'revoked'), small(revokedFor(c, now)),
         ...(c.covers ? [small(`covers ${c.covers.replaceAll(' ', ', ')}`)] : [])]]),
   rest > 0 ? others : '');
+  list('revoked', 'Revoked credentials', ['Credential', 'Client', 'Revoked'],
+    shown.filter(isRevokedCredential).map(c => [c.name, { cls: 'id', text: c.name }, c.owner || '–', revokedFor(c, now)]));
 }
+
+const isRevokedCredential = c => c.revoked && /^(certificate|token|uid|oidc):/.test(c.name);
+
+const revokedFor = (c, now) => c.revokedUntil ? `for ${words.span((Date.parse(c.revokedUntil) - now) / 1000)} more` : 'until lifted';
 
 function shells(s, now) {
   const running = s.shells ?? [], rest = (s.shellsTotal ?? 0) - running.length, r = s.recording;

@@ -20,6 +20,8 @@ const (
 	Reset          Cause = "reset"
 	EgressProxy    Cause = "egress-proxy"
 	LocalFailure   Cause = "local-failure"
+	// EgressProxyCertificate is about the certificate of an https egress proxy.
+	EgressProxyCertificate Cause = "egress-proxy-certificate"
 	// Private replaces these for an address that the cluster lists, but that only its load balancer can reach.
 	Private Cause = "private"
 )
@@ -32,6 +34,9 @@ const (
 	CertificateExpired Cause = "certificate-expired"
 	CertificateName    Cause = "certificate-name"
 	CertificateCA      Cause = "certificate-ca"
+
+	CertificateNotYetValid Cause = "certificate-not-yet-valid"
+	CertificateCAExpired   Cause = "certificate-ca-expired"
 )
 
 // The API server responds, but cannot serve.
@@ -96,6 +101,7 @@ const (
 	ImpersonationIgnored  Cause = "impersonation-ignored"
 	KubeconfigUnavailable Cause = "kubeconfig-unavailable"
 	KubeconfigUntried     Cause = "kubeconfig-untried"
+	KubeconfigExpired     Cause = "kubeconfig-expired"
 
 	ProbeCredentialRefused     Cause = "probe-credential-refused"
 	ProbeCredentialNeeded      Cause = "probe-credential-needed"
@@ -167,4 +173,13 @@ func Main(causes []Cause) Cause {
 		return None
 	}
 	return causes[0]
+}
+
+// OfLoss returns the cause whose remedy applies to a cluster that is served, but has lost the upstreams with the given
+// causes. One that responds has to be repaired, not restored or removed.
+func OfLoss(causes []Cause) Cause {
+	if main := Main(causes); !main.Serves() && !main.Unanswered() {
+		return main
+	}
+	return LostUpstream
 }

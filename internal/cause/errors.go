@@ -7,14 +7,18 @@ import (
 	"errors"
 	"io"
 	"net"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 // OfError returns the cause of a dial or request that got no response.
 func OfError(err error) Cause {
+	ofProxy := errors.As(err, new(*neterr.ProxyError))
 	switch {
-	case errors.As(err, new(*neterr.ProxyError)):
+	case ofProxy && neterr.IsCertificate(err):
+		return EgressProxyCertificate
+	case ofProxy:
 		return EgressProxy
 	case neterr.IsCertificate(err):
 		return ofCertificate(err)
@@ -57,10 +61,23 @@ var socketCauses = map[neterr.Kind]Cause{
 
 func ofCertificate(err error) Cause {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		return CertificateExpired
+		return ofValidity(invalid.Cert)
 	}
 	if errors.As(err, new(x509.HostnameError)) {
 		return CertificateName
 	}
 	return CertificateCA
+}
+
+// ofValidity returns the cause of a certificate that is not valid now. c may be nil.
+func ofValidity(c *x509.Certificate) Cause {
+	switch {
+	case c == nil:
+		return CertificateExpired
+	case time.Now().Before(c.NotBefore):
+		return CertificateNotYetValid
+	case c.IsCA && len(c.DNSNames)+len(c.IPAddresses) == 0: // a server's self-signed certificate has names
+		return CertificateCAExpired
+	}
+	return CertificateExpired
 }

@@ -8,8 +8,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
@@ -25,16 +27,34 @@ func TestTheCauseOfAnError(t *testing.T) {
 		LocalFailure:       dial(syscall.EMFILE),
 		Timeout:            context.DeadlineExceeded,
 		Reset:              io.EOF,
-		EgressProxy:        &neterr.ProxyError{Err: x509.UnknownAuthorityError{}},
+		EgressProxy:        &neterr.ProxyError{Err: io.EOF},
 		NotTLS:             tls.RecordHeaderError{},
 		CertificateCA:      x509.UnknownAuthorityError{},
 		CertificateName:    x509.HostnameError{},
 		CertificateExpired: x509.CertificateInvalidError{Reason: x509.Expired},
 		ClientCertificate:  alert("tls: bad certificate"),
 		Protocol:           alert("tls: internal error"),
+
+		EgressProxyCertificate: &neterr.ProxyError{Err: x509.UnknownAuthorityError{}},
+		CertificateCAExpired:   x509.CertificateInvalidError{Reason: x509.Expired, Cert: &x509.Certificate{IsCA: true}},
+		CertificateNotYetValid: x509.CertificateInvalidError{Reason: x509.Expired, Cert: &x509.Certificate{NotBefore: time.Now().Add(time.Hour)}},
 	} {
 		if got := OfError(err); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestOnlyAnUpstreamThatDoesNotRespondHasToBeRestored(t *testing.T) {
+	for why, want := range map[Cause]Cause{ClosedPort: LostUpstream, HostCutOff: HostCutOff, FailsRequests: FailsRequests} {
+		if got := OfLoss([]Cause{why}); got != want {
+			t.Errorf("%s: got %s, want %s", why, got, want)
+		}
+	}
+}
+
+func TestALookupFailureIsBlamedOnTheNetworkFirst(t *testing.T) {
+	if network, _, _ := strings.Cut(Unresolved.Remedy(Reader{}), "resolver"); !strings.Contains(network, "VPN") {
+		t.Error(Unresolved.Remedy(Reader{}))
 	}
 }

@@ -18,13 +18,14 @@ const (
 	askAboutHost     = "ask kuberelay's operator to check that host"
 	askAboutGrants   = "ask kuberelay's operator to give all hosts the same clients and grants"
 	askAboutToken    = "ask kuberelay's operator to repair the hosts' credential"
+	askForKubeconfig = "log in again, or ask kuberelay's operator for a new kubeconfig"
 	seeServerLog     = "see the API server's own log"
 	waitForIt        = "wait: kuberelay uses it again once it is ready"
 	compareServers   = "compare the API servers' authentication flags, service account keys, client CAs and clocks"
 	renewKubeconfig  = "renew the credential in the cluster's kubeconfig, or log in again"
 	renewAsOperator  = "renew the credential: replace its file, or if init wrote it, run kuberelay renew --kubeconfig=KUBECONFIG"
 	repairKubeconfig = "renew the credential in the cluster's kubeconfig, or repair its exec plugin; kuberelay doctor shows the error"
-	logInAgain       = "log in again, or repair the kubeconfig's user, and then send a request; its 503 says how to run a plugin by hand"
+	logInAgain       = "log in again, or repair the kubeconfig's user, and then send a request; its 503 has the details"
 	repairCredential = "restore its file, or repair its exec plugin or the credential that requests it; kuberelay doctor shows the error"
 )
 
@@ -35,7 +36,7 @@ var table = map[Cause]entry{
 	None: {severity: Normal},
 
 	Unprobed:   {unanswered: true, remedy: "wait for its first health check"},
-	Unresolved: {unanswered: true, remedy: "check the name, and this host's resolver (/etc/resolv.conf, resolvectl)"},
+	Unresolved: {unanswered: true, remedy: "check this host's network and VPN, and then the name and the resolver (/etc/resolv.conf, resolvectl)"},
 	ClosedPort: {
 		unanswered: true,
 		remedy:     "check that server: nothing listens there, so is the process running, and is the port correct?",
@@ -56,7 +57,11 @@ var table = map[Cause]entry{
 	Reset: {unanswered: true, remedy: seeServerLog + ", and check any load balancer in front of it", viaHosts: askAboutHost},
 	EgressProxy: {
 		unanswered: true,
-		remedy:     "check the egress proxy in proxy-url or HTTPS_PROXY, and that it can reach the server",
+		remedy:     "check the egress proxy in proxy-url or HTTPS_PROXY, and that it can reach the server: the proxy's log says why not",
+	},
+	EgressProxyCertificate: {
+		unanswered: true,
+		remedy:     "check the name in the egress proxy's URL, and add the proxy's CA to the kubeconfig's certificate-authority",
 	},
 	LocalFailure: {unanswered: true, remedy: "check this host's limits on open files and ports"},
 	Private:      {severity: Normal, unanswered: true, text: "not used, which is normal behind a load balancer"},
@@ -68,7 +73,12 @@ var table = map[Cause]entry{
 		remedy:   "renew it on the server (kubeadm certs renew all), and check both clocks",
 		viaHosts: "check your clock, and then ask kuberelay's operator to renew that host's certificate",
 	},
-	CertificateName: {remedy: "use one of its names, or set that as tls-server-name in the kubeconfig"},
+	CertificateNotYetValid: {remedy: "check this host's clock, and that of the machine that issued the certificate"},
+	CertificateCAExpired: {
+		remedy:   "check this host's clock. Otherwise the cluster needs a new CA, and the kubeconfig its certificate",
+		viaHosts: "check your clock, and then ask kuberelay's operator for a kubeconfig with the hosts' current CA",
+	},
+	CertificateName: {remedy: "set tls-server-name in the kubeconfig to a name that the certificate has, or add the missing name to it"},
 	CertificateCA: {
 		remedy:   "check the kubeconfig's server and certificate-authority: is it a server of this cluster? That CA must have signed the servers' certificates",
 		viaHosts: "ask kuberelay's operator for a kubeconfig with the hosts' current CA",
@@ -84,7 +94,7 @@ var table = map[Cause]entry{
 
 	Unauthorized: {
 		remedy: renewKubeconfig, operator: renewAsOperator,
-		viaHosts: "log in again, or ask kuberelay's operator for a new kubeconfig",
+		viaHosts: askForKubeconfig,
 	},
 	ClientCertificate: {remedy: "give the kubeconfig a client certificate that the server accepts: compare its CA and expiry"},
 	UnauthorizedHere:  {remedy: "another server accepts the credential: " + compareServers, viaHosts: askAboutHost},
@@ -130,7 +140,7 @@ var table = map[Cause]entry{
 		severity: Warning, text: "an operator has drained the host",
 		remedy: "none is needed here: after its maintenance, kuberelay's operator undrains it",
 	},
-	HostCutOff:       {text: "the host cannot reach the cluster", remedy: askAboutHost},
+	HostCutOff:       {text: "the host cannot reach the cluster", remedy: "ask kuberelay's operator to check the cluster, and that host's route to it"},
 	HostDegraded:     {text: "none of the host's API servers is READY", remedy: "ask kuberelay's operator to check the cluster"},
 	HostNoAudit:      {text: "the host cannot write its audit log", remedy: askAboutHost},
 	HostUnidentified: {text: "the host does not know its cluster's UID yet", remedy: waitForIt},
@@ -143,7 +153,7 @@ var table = map[Cause]entry{
 
 	CredentialRefused: {
 		text: "its clients' requests fail", remedy: renewKubeconfig, operator: renewAsOperator,
-		viaHosts: "log in again, or ask kuberelay's operator for a new kubeconfig",
+		viaHosts: askForKubeconfig,
 	},
 	CredentialUnreadable: {
 		severity: Warning, text: "is missing, unreadable or invalid, so its clients get 503",
@@ -158,6 +168,10 @@ var table = map[Cause]entry{
 	},
 	KubeconfigUnavailable: {text: "requests get 503 until an attempt succeeds", remedy: logInAgain},
 	KubeconfigUntried:     {severity: Warning, text: "that was minutes ago, and no request has tried since", remedy: logInAgain},
+	KubeconfigExpired: {
+		text: "requests fail, unless this host's clock is ahead", remedy: renewKubeconfig, operator: renewAsOperator,
+		viaHosts: askForKubeconfig,
+	},
 	ProbeCredentialRefused: {
 		severity: Warning, text: "health checks continue without it", remedy: renewAsOperator,
 	},

@@ -105,7 +105,7 @@ func (r *Relay) Status() *admin.RelayStatus {
 	r.mu.Unlock()
 	checks := *r.checks.Load()
 	s := &admin.RelayStatus{
-		Address: r.address, Expires: r.settings.Load().expires.UTC(),
+		Address: r.address, Expires: r.settings.Load().expires.Expires.UTC(),
 		Connections: r.joined.len(), Peers: []admin.RelayPeerStatus{},
 	}
 	if listenErr != nil {

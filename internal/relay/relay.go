@@ -92,7 +92,7 @@ func New(c gossip.Config, o Options) (*Relay, error) {
 	}
 	r.settings.Store(s)
 	r.checks.Store(&map[string]check{})
-	r.metrics = newMetrics(o.Registerer, &r.checks, func() float64 { return float64(r.settings.Load().expires.Unix()) })
+	r.metrics = newMetrics(o.Registerer, &r.checks, func() float64 { return float64(r.settings.Load().expires.Expires.Unix()) })
 	return r, nil
 }
 

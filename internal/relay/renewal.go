@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -48,7 +48,7 @@ func (r *Relay) RefreshCertificates() {
 		r.settings.Store(next) // the same content, with the files' new times
 	default:
 		r.apply(next)
-		r.options.Log.Info("reloaded the relay's certificate", zap.Time("expires", next.expires))
+		r.options.Log.Info("reloaded the relay's certificate", zap.Time("expires", next.expires.Expires))
 	}
 }
 
@@ -75,8 +75,8 @@ func (r *Relay) Files() []filestate.Kept {
 	}}}
 }
 
-// Expiries returns when the relay's certificate and its CA expire; zero times if r is nil.
-func (r *Relay) Expiries() (own, ca time.Time) {
+// Expiries returns the dates of the relay's certificate and of its CA, which are zero if r is nil.
+func (r *Relay) Expiries() (own, ca expiry.Dates) {
 	if r == nil {
 		return own, ca
 	}

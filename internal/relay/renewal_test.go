@@ -26,20 +26,20 @@ func TestRenewedCertificateIsUsedWithoutAReload(t *testing.T) {
 		t.Helper()
 		peer.RefreshCertificates()
 		_, err := peer.Files()[0].Keep()
-		if got, _ := peer.Expiries(); !got.Equal(expires) || (err == nil) != usable {
+		if got, _ := peer.Expiries(); !got.Expires.Equal(expires) || (err == nil) != usable {
 			t.Errorf("%s: the certificate in use expires at %v, want %v; the files' error is %v", when, got, expires, err)
 		}
 		wantEcho(t, open)
 		wantEcho(t, caller.open(peer))
 	}
-	want("before the renewal", before, true)
+	want("before the renewal", before.Expires, true)
 	rename(t, renewed.KeyFile, files.KeyFile)
-	want("with the new key and the old certificate", before, false)
+	want("with the new key and the old certificate", before.Expires, false)
 	rename(t, renewed.CertFile, files.CertFile)
 	if err := os.Chmod(files.KeyFile, 0o666); err != nil {
 		t.Fatal(err)
 	}
-	want("with a key that others can read", before, false)
+	want("with a key that others can read", before.Expires, false)
 	if err := os.Chmod(files.KeyFile, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestReplacedAuthorityEndsItsCallersWithoutAReload(t *testing.T) {
 func TestHostWithoutARelayHasNoCertificate(t *testing.T) {
 	var none *Relay
 	none.RefreshCertificates()
-	if own, authority := none.Expiries(); !own.IsZero() || !authority.IsZero() || none.Files() != nil {
+	if own, authority := none.Expiries(); !own.Expires.IsZero() || !authority.Expires.IsZero() || none.Files() != nil {
 		t.Errorf("expiries %v and %v, files %v", own, authority, none.Files())
 	}
 }

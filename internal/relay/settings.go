@@ -32,10 +32,10 @@ type Settings struct {
 	own      tls.Certificate
 	chain    []*x509.Certificate // of own, the leaf first
 	roots    *x509.CertPool
-	expires  time.Time      // the earliest expiry in the verified chain
+	expires  expiry.Dates   // of the verified chain
 	networks []netip.Prefix // in which callers may be; empty: all
 
-	caExpires time.Time
+	caExpires expiry.Dates
 	config    gossip.Config   // from which they were read
 	seen      filestate.State // of the files, before they were read
 	failure   error           // why the files on disk are not the ones in use
@@ -106,7 +106,7 @@ func (s *Settings) Current(now time.Time) error {
 }
 
 // verify checks a chain for both server and client authentication, and returns when it expires.
-func (s *Settings) verify(chain []*x509.Certificate, at time.Time) (expires time.Time, err error) {
+func (s *Settings) verify(chain []*x509.Certificate, at time.Time) (_ expiry.Dates, err error) {
 	o := x509.VerifyOptions{Roots: s.roots, Intermediates: x509.NewCertPool(), CurrentTime: at}
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)
@@ -115,7 +115,7 @@ func (s *Settings) verify(chain []*x509.Certificate, at time.Time) (expires time
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		o.KeyUsages = []x509.ExtKeyUsage{use} // one at a time, because Verify accepts any usage in the list
 		if verified, err = chain[0].Verify(o); err != nil {
-			return time.Time{}, err
+			return expiry.Dates{}, err
 		}
 	}
 	return expiry.First(verified[0]), nil

@@ -38,7 +38,7 @@ func TestExpiredCertificateDoesNotKeepAHostFromStarting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Current(time.Now()); err == nil || s.Current(end.Add(-time.Minute)) != nil || s.expires.Unix() != end.Unix() {
+	if err := s.Current(time.Now()); err == nil || s.Current(end.Add(-time.Minute)) != nil || s.expires.Expires.Unix() != end.Unix() {
 		t.Errorf("now: %v; it expires at %v", err, s.expires)
 	}
 }
@@ -71,7 +71,7 @@ func TestExpiredCADoesNotKeepAHostFromStarting(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := s.Current(time.Now()); err == nil || s.expires.Unix() != end.Unix() {
+			if err := s.Current(time.Now()); err == nil || s.expires.Expires.Unix() != end.Unix() {
 				t.Errorf("now: %v; it expires at %v, want %v", err, s.expires, end)
 			}
 		})

@@ -28,7 +28,7 @@ const (
 
 // commandWithConfig matches the commands in advice that take --config. A command followed by "there" is
 // meant for another host. It works on text because some advice comes from the running process: see peering.Explain.
-var commandWithConfig = regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain|update)|kubeconfig|rbac|reload|renew|revoke|serve|status|users add)\b( there)?`)
+var commandWithConfig = regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain|update)|kubeconfig|rbac|reload|renew|revoke|serve|status|users (add|reissue))\b( there)?`)
 
 // withConfigFlag adds --config to the commands in advice, unless the default file was examined.
 func (d *doctor) withConfigFlag(found []Finding) []Finding {
@@ -64,9 +64,9 @@ func compareWith(accepting *server) string {
 	return accepting.id + " accepts it: " + cause.CredentialDisputed.Remedy(cause.Reader{})
 }
 
-// unlessServersDisagree precedes the advice to renew a credential that was tried at only one address. That may be a
+// unlessServersDisagree follows the advice to renew a credential that was tried at only one address. That may be a
 // load balancer's, and a refused credential discovers no other.
-var unlessServersDisagree = "if some requests with it succeed, " + cause.CredentialDisputed.Remedy(cause.Reader{}) + "; otherwise "
+var unlessServersDisagree = ". Only if some requests with it succeed, " + cause.CredentialDisputed.Remedy(cause.Reader{})
 
 // unit returns the packaged unit that reads the configuration; "" if there is none.
 func (d *doctor) unit() string {

@@ -39,6 +39,7 @@ type clusterState struct {
 	viaHosts   bool      // the servers are kuberelay hosts
 	responsive []*server // the servers that respond, in order
 	further    []*server // the verified servers that respond, and that discovery has added to those
+	lookup     endpoints.Lookup
 	failover   endpoints.Failover
 	cached     discovery.CachedServers
 }
@@ -126,7 +127,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	ofUnlisted := inParallel(unlisted, examine)
 	servers = slices.Concat(servers, more, unlisted)
 	unverified := d.verify(s, servers)
-	d.gatherFailover(ctx, s, servers)
+	s.failover = endpoints.Gather(s.lookup, s.addresses(servers), d.options.File == "")
 	if s.failover.ArePrivate() {
 		ofMore = asPrivate(ofMore)
 	}
@@ -183,10 +184,14 @@ func (d *doctor) kubeconfig(ctx context.Context, f *findings, s *clusterState) {
 
 // hosts returns the kubeconfig's server and, if that is a host of an installation, the other known hosts.
 func (d *doctor) hosts(f *findings, s *clusterState) []cluster.KnownHost {
-	if s.config.Discovery.Mode != config.DiscoverEndpoints || s.config.Connection.Hosts == nil {
+	if s.config.Connection.Hosts == nil {
 		return cluster.KnownHosts(s.endpoint, nil, "")
 	}
 	seeds, err := s.config.Connection.Hosts()
+	s.viaHosts = cluster.ListsServer(s.endpoint, seeds)
+	if s.config.Discovery.Mode != config.DiscoverEndpoints {
+		return cluster.KnownHosts(s.endpoint, nil, "")
+	}
 	if err != nil {
 		f.warn("hosts", "write the kubeconfig again with kuberelay kubeconfig", "%v", err)
 	}

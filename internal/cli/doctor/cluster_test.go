@@ -35,22 +35,21 @@ func TestAHealthyCluster(t *testing.T) {
 	a.Handle("GET /readyz", fakeapi.Token(canary, fakeapi.Text(200, "ok")))
 	cluster := served(a, nil)
 	cluster.Servers = []string{b.URL, a.URL}
-	// The authority's certificates hold for a day, which is short.
 	want := `ok kubeconfig of cluster prod
 ok credential of cluster prod
 ok tcp of cluster prod, A
-warning tls of cluster prod, A
+ok tls of cluster prod, A
 ok clock of cluster prod, A
 ok readyz of cluster prod, A
 ok tcp of cluster prod, B
-warning tls of cluster prod, B
+ok tls of cluster prod, B
 ok clock of cluster prod, B
 ok readyz of cluster prod, B
 ok discovery of cluster prod
 ok failover of cluster prod
 ok api-groups of cluster prod
 ok tcp of cluster prod, C
-warning tls of cluster prod, C
+ok tls of cluster prod, C
 ok clock of cluster prod, C
 ok readyz of cluster prod, C
 `
@@ -76,7 +75,7 @@ func TestTroubleWithAServer(t *testing.T) {
 		"no other server is named":                      {trouble: func(_ *testing.T, s *fakeapi.Server) { s.Down() }, check: "servers", verdict: Warning, text: "discovered through this one", do: "name another one: --servers=URL"},
 		"it is frozen":                                  {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetFault(fakeapi.HangHandshake) }, check: "readyz", verdict: Failed, text: "raise --timeout", do: "frozen or overloaded, or something in between drops large packets (MTU)", within: 2 * time.Second},
 		"its certificate is of another authority":       {trouble: certificate(fakeapi.OtherCA), check: "tls", verdict: Failed, text: "cannot be verified", do: "is it a server of this cluster?"},
-		"its certificate is for another name":           {trouble: certificate(fakeapi.WrongName), check: "tls", verdict: Failed, text: "is for another name", do: "use one of its names"},
+		"its certificate is for another name":           {trouble: certificate(fakeapi.WrongName), check: "tls", verdict: Failed, text: "is for another name", do: "set tls-server-name"},
 		"its certificate has expired":                   {trouble: certificate(fakeapi.Expired), check: "tls", verdict: Failed, text: "is not valid now", do: "renew it"},
 		"it speaks no TLS":                              {options: fakeapi.Options{Plain: true}, change: func(r *rest.Config) { r.Host = "https" + strings.TrimPrefix(r.Host, "http") }, check: "tls", verdict: Failed, text: "does not speak TLS", do: "is it the API server's port"},
 		"it is not ready":                               {trouble: func(_ *testing.T, s *fakeapi.Server) { s.FailReadyz("etcd") }, check: "readyz", verdict: Failed, text: "not ready (500): etcd", do: "etcd"},
@@ -99,7 +98,7 @@ func TestTroubleWithAServer(t *testing.T) {
 		"the lookup of endpoints fails":                 {trouble: answers("GET "+slicesPath, 500), check: "discovery", verdict: Warning, text: "HTTP status 500", do: "--discover-servers=false"},
 		"endpoints are none":                            {trouble: answers("GET "+slicesPath, 200), check: "discovery", verdict: Warning, text: "API servers: the response is not an EndpointSliceList", do: "--discover-servers=false"},
 		"the cluster names a server nobody can reach":   {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetEndpoints(s.Addr, "127.0.0.1:1") }, check: "tcp", verdict: Warning, text: "connection refused", do: "nothing listens there"},
-		"the kubeconfig names a proxy":                  {trouble: behindIt, check: "discovery", verdict: OK, text: "is a proxy: requests go to it, and not to the 1 API server behind it"},
+		"the kubeconfig names a proxy":                  {trouble: behindIt, check: "discovery", verdict: OK, text: "is taken for a proxy: requests go to it, and not to the 1 API server behind it"},
 		"the egress proxy is away":                      {change: via("http://user:" + canary + "@127.0.0.1:1"), check: "tcp", verdict: Failed, text: "127.0.0.1:1", do: "check the egress proxy"},
 		"the client certificate is not the authority's": {change: func(r *rest.Config) { r.CertData, r.KeyData = []byte("none"), []byte("none") }, check: "kubeconfig", verdict: Failed, text: "PEM", do: "kubectl config view"},
 	} {

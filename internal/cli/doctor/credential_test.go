@@ -173,8 +173,8 @@ func TestTroubleWithACredential(t *testing.T) {
 		text, do string
 		verdict  Verdict
 	}{
-		"the API server refuses it":      {func(s *fakeapi.Server, _ *folder) { s.Handle(whoamiPath, fakeapi.Text(401, "")) }, nil, "identity", "refuses the credential (401)", "renew it", Failed},
-		"the API server does not answer": {func(s *fakeapi.Server, _ *folder) { s.Handle(whoamiPath, fakeapi.Hangup()) }, nil, "identity", "EOF", "renew it", Failed},
+		"the API server refuses it":      {func(s *fakeapi.Server, _ *folder) { s.Handle(whoamiPath, fakeapi.Text(401, "")) }, nil, "identity", "refuses the credential (401)", "renew the credential", Failed},
+		"the API server does not answer": {func(s *fakeapi.Server, _ *folder) { s.Handle(whoamiPath, fakeapi.Hangup()) }, nil, "identity", "EOF", "log", Failed},
 		"it may not ask about itself":    {func(s *fakeapi.Server, _ *folder) { s.Handle(reviewPath, fakeapi.Text(403, "")) }, nil, "impersonation", "whether it may impersonate group dev (403)", "system:basic-user", Warning},
 		"its review fails":               {func(s *fakeapi.Server, _ *folder) { s.Handle(reviewPath, fakeapi.Text(500, "")) }, nil, "impersonation", "whether it may impersonate group dev (500)", "see the API server's own log", Warning},
 		"its plugin fails":               {nil, []string{"tokenFile: DIR/token", "exec: {command: /usr/bin/false}"}, "credential", "cannot be obtained", "run the plugin by hand", Failed},

@@ -16,29 +16,30 @@ import (
 // discovery looks for more API servers, and returns those that are not configured. If it finds
 // none, the check "failover" says why.
 func (d *doctor) discovery(ctx context.Context, f *findings, s *clusterState, known []*server) (more []*server) {
-	s.failover.Discovery, s.failover.Listed = d.listServers(ctx, f, s)
-	switch s.failover.Discovery {
+	s.lookup = endpoints.Lookup{Unlisted: s.cached.Unlisted, PrimaryListed: s.cached.PerNode}
+	s.lookup.Result, s.lookup.Listed = d.listServers(ctx, f, s)
+	switch s.lookup.Result {
 	case endpoints.Listed:
 	case endpoints.Forbidden, endpoints.Failed: // the daemon keeps the servers that it has cached
-		s.failover.Listed = s.cached.Listed
-		s.failover.PrimaryListed = s.cached.PerNode
+		s.lookup.Listed = s.cached.Listed
+		s.lookup.ViaHosts = s.isKuberelay(ctx)
 		return s.discovered(s.cached.Listed, s.cached.PerNode, known)
 	default:
 		return nil
 	}
-	addresses := s.failover.Listed
-	primary := endpoints.Server{
-		URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy, Lookup: d.resolver(s, s.endpoint.URL),
+	addresses := s.lookup.Listed
+	if !s.lookup.PrimaryListed {
+		primary := endpoints.Server{
+			URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy, Lookup: d.resolver(s, s.endpoint.URL),
+		}
+		s.lookup.Result, s.lookup.PrimaryListed = primary.Compare(ctx, addresses, endpoints.Pending)
 	}
-	// If the cluster lists the kubeconfig's server, that is an API server and not a load balancer or proxy.
-	primaryListed := s.cached.PerNode || primary.IsListed(ctx, addresses)
-	if !primaryListed && primary.Foreign(ctx, addresses, false) {
-		s.failover.Discovery = endpoints.BehindProxy
-		f.ok("discovery", "%s is a proxy: requests go to it, and not to the %s behind it",
+	if s.lookup.Result == endpoints.BehindProxy {
+		f.ok("discovery", "%s is taken for a proxy: requests go to it, and not to the %s behind it",
 			s.endpoint.URL.Host, message.Count(len(addresses), "API server"))
 		return nil
 	}
-	s.failover.PrimaryListed = primaryListed
+	primaryListed := s.lookup.PrimaryListed
 	named := fmt.Sprintf("the cluster has %s: %s", message.Count(len(addresses), "API server"), strings.Join(addresses, ", "))
 	if d.stateless && len(known) == 1 && len(addresses) > 1 && primaryListed {
 		f.warn("discovery", "set stateFile, beside which they are remembered, or add another one to servers",

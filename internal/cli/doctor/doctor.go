@@ -92,7 +92,7 @@ func Run(ctx context.Context, o Options) []Finding {
 	found = slices.Concat(found, clusters, credentials, <-host)
 	ofProcess = append(ofProcess, d.failoverOfProcess(clusters)...)
 	ofProcess = append(ofProcess, d.statusFindings(d.withoutReportedExpiries(d.running))...)
-	found = withoutContradiction(append(found, bySubject(ofProcess)...))
+	found = withOneFailoverFinding(withoutContradiction(append(found, bySubject(ofProcess)...)))
 	d.compareNetworkPaths(found, states)
 	return d.withConfigFlag(found)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -27,9 +28,9 @@ func (d *doctor) tunnel(ctx context.Context, f *findings, s *clusterState, targe
 	case err == nil:
 		conn.Close()
 	case neterr.IsCertificate(err):
-		f.fail("egress-proxy", "check the name in its URL, and add the proxy's CA to the kubeconfig's certificate-authority", "%v", err)
+		d.report(f, s, target, "egress-proxy", cause.EgressProxyCertificate, "%v", err)
 	default:
-		f.fail("egress-proxy", "check that the API server is running, and see the proxy's log", "no connection to %s: %v", target.id, err)
+		d.report(f, s, target, "egress-proxy", cause.EgressProxy, "no connection to %s: %v", target.id, err)
 	}
 	return err == nil
 }

@@ -22,11 +22,11 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 		text, _ := textfile.Read(path)
 		return text
 	}
-	caExpiry := func(pem []byte) time.Time { return expiry.Last(pemcert.Parse(pem)) }
-	add := func(subject, check, advice, what string, expires time.Time) {
-		if !expires.IsZero() {
+	caExpiry := func(pem []byte) expiry.Dates { return expiry.Last(pemcert.Parse(pem)) }
+	add := func(subject, check, advice, what string, dates expiry.Dates) {
+		if !dates.Expires.IsZero() {
 			f := &findings{of: subject}
-			d.expires(f, check, advice, what, expires)
+			d.expires(f, check, advice, what, dates)
 			all = append(all, f.list...)
 		}
 	}
@@ -51,12 +51,12 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 	return all
 }
 
-// expires adds a finding for a certificate: a failure if it has expired, and a warning if it expires soon.
-func (d *doctor) expires(f *findings, check, advice, what string, at time.Time) {
-	switch left := at.Sub(d.now()); {
-	case left <= 0:
+// expires adds a finding for a certificate: a failure if it has expired, and a warning if it is due.
+func (d *doctor) expires(f *findings, check, advice, what string, dates expiry.Dates) {
+	switch at := dates.Expires; {
+	case !d.now().Before(at):
 		f.fail(check, advice, "%s %s", what, d.until(at))
-	case left < expiry.Soon:
+	case dates.IsDue(d.now()):
 		f.warn(check, advice, "%s %s", what, d.until(at))
 	default:
 		f.ok(check, "%s %s", what, d.until(at))

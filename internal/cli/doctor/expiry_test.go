@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"net"
 	"net/http"
@@ -14,8 +16,10 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -44,7 +48,7 @@ func TestCertificatesAreReportedThirtyDaysAhead(t *testing.T) {
 
 func TestAnExpiryIsReportedOnce(t *testing.T) {
 	s, f := brokered(t, &reviews{})
-	own := s.CA.Issue("relay", pki.Server("127.0.0.1"), pki.Until(time.Now().Add(48*time.Hour)))
+	own := s.CA.Issue("relay", pki.Server("127.0.0.1"), pki.Until(time.Now().Add(time.Hour)))
 	write(t, f.path("tls.crt"), string(own.PEM))
 	write(t, f.path("tls.key"), string(own.KeyPEM))
 	dir, err := os.MkdirTemp("", "d") // a socket's path must be short
@@ -59,7 +63,7 @@ func TestAnExpiryIsReportedOnce(t *testing.T) {
 	process := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(admin.Status{Certificates: []admin.CertificateStatus{
 			{Kind: admin.CertificateListener, Name: "tls", ExpiresAt: own.NotAfter},
-			{Kind: admin.CertificateClusterCA, Name: "prod", ExpiresAt: s.CA.NotAfter},
+			{Kind: admin.CertificateClusterCA, Name: "prod", ExpiresAt: s.CA.NotAfter, DueAt: expiry.Of(s.CA.Certificate).Due},
 			{Kind: admin.CertificateListener, Name: "outdated", ExpiresAt: time.Now().Add(-time.Hour)}, // no file has it any more
 		}})
 	})}
@@ -67,12 +71,26 @@ func TestAnExpiryIsReportedOnce(t *testing.T) {
 	defer process.Close()
 
 	found := f.examine("DIR/admin.sock", l.Addr().String())
-	for line, want := range map[string]int{"warning certificate of listener tls": 1, "warning authority of cluster prod": 1, "warning expiry of process": 1} {
+	for line, want := range map[string]int{"warning certificate of listener tls": 1, "ok authority of cluster prod": 1, "warning expiry of process": 1} {
 		if got := strings.Count(short(found), line); got != want {
 			t.Errorf("%q is reported %d times, want %d", line, got, want)
 		}
 	}
 	if got := first(t, found, "expiry"); !strings.Contains(got.Text, "outdated") {
 		t.Errorf("%+v, want the certificate that only the process has", got)
+	}
+}
+
+func TestAServersCertificateIsAWarningOnceItIsDue(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Now()
+	d := &doctor{now: func() time.Time { return now }}
+	for left, want := range map[time.Duration]Verdict{25 * day: OK, 20 * day: Warning} {
+		chain := []*x509.Certificate{{NotBefore: now.Add(left - 90*day), NotAfter: now.Add(left)}}
+		f := new(findings)
+		d.certificate(f, &clusterState{endpoint: new(auth.Endpoint)}, new(server), &tls.ConnectionState{PeerCertificates: chain})
+		if got := first(t, f.list, "tls"); got.Verdict != want {
+			t.Errorf("%v of 90 days are left: %+v", left, got)
+		}
 	}
 }

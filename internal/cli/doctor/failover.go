@@ -30,26 +30,21 @@ func Failover(ctx context.Context, o Options, connection config.Connection) stri
 	return s.failover.Verdict().Line
 }
 
-// gatherFailover completes the facts that decide whether the examined servers give failover.
-func (d *doctor) gatherFailover(ctx context.Context, s *clusterState, examined []*server) {
-	s.failover.Flags = d.options.File == ""
-	if found := s.failover.Discovery; (found == endpoints.Forbidden || found == endpoints.Failed) && s.isKuberelay(ctx) {
-		s.failover.Discovery = endpoints.Hosts
-	}
+// addresses returns what the examination of the servers has found.
+func (s *clusterState) addresses(examined []*server) (all []endpoints.Address) {
 	for _, target := range examined {
-		s.failover.Addresses = append(s.failover.Addresses, endpoints.Address{
+		all = append(all, endpoints.Address{
 			ID: target.id, Discovered: target.discovered, Cause: target.cause, Avoided: !target.ready,
-			Responded: slices.Contains(s.cached.Unlisted, target.id), // only a server that has worked is kept
-			Proxied:   !discovery.Direct(s.endpoint, target.url),
+			Proxied: !discovery.Direct(s.endpoint, target.url),
 		})
 	}
-	s.failover.Listed = slices.Concat(s.failover.Listed, s.cached.Unlisted)
+	return all
 }
 
 // reportFailover warns of lost redundancy and of an egress proxy that prevents it, but not of a cluster that never had any.
 func (d *doctor) reportFailover(f *findings, s *clusterState) {
 	viaHosts := s.failover.Discovery == endpoints.Hosts
-	remedy := cause.LostUpstream.Remedy(cause.Reader{ViaHosts: viaHosts})
+	remedy := s.failover.Cause().Remedy(cause.Reader{Operator: d.options.File != "", ViaHosts: viaHosts})
 	switch v := s.failover.Verdict(); {
 	case v.Line == "":
 		f.fail("failover", remedy, "no %s of the cluster is usable", hosts.UpstreamNoun(viaHosts))
@@ -73,6 +68,24 @@ func (d *doctor) failoverOfProcess(found []Finding) []Finding {
 		}
 	}
 	return f.list
+}
+
+// withOneFailoverFinding keeps one of the two findings about a cluster whose failover the running process has lost.
+// Only the process knows its breakers, and the servers that the cluster has just stopped listing.
+func withOneFailoverFinding(found []Finding) []Finding {
+	for _, lost := range slices.Clone(found) {
+		if lost.Check != "failover" || lost.Subject == "" {
+			continue
+		}
+		switch own := slices.IndexFunc(found, func(f Finding) bool { return f.Check == "failover" && f.Of == ClusterHeading(lost.Subject) }); {
+		case own < 0:
+		case found[own].Verdict == OK:
+			found = slices.Delete(found, own, own+1)
+		default:
+			found = slices.DeleteFunc(found, func(f Finding) bool { return f == lost })
+		}
+	}
+	return found
 }
 
 // isKuberelay reports whether the server is a kuberelay, which chooses among the API servers itself.

@@ -43,3 +43,31 @@ func TestAKuberelayHostNeedsNoDiscovery(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestHostsWithoutTheirClusterAreNotToBeRestored(t *testing.T) {
+	s := fakeapi.New(t, fakeapi.Options{})
+	s.Handle("GET /readyz", fakeapi.JSON(503, hosts.Report{Cluster: "prod", Problem: hosts.CutOff}))
+	if f := first(t, examine(t, served(s, func(*rest.Config) {})), "failover"); f.Verdict != Failed || !strings.Contains(f.Do, "check the cluster") {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestTheOnlyHostIsAHostAlsoWhileItIsDown(t *testing.T) {
+	s := fakeapi.New(t, fakeapi.Options{})
+	cluster := served(s, func(*rest.Config) {})
+	cluster.Connection.Hosts = func() ([]string, error) { return []string{s.URL}, nil }
+	s.Down()
+	if f := first(t, examine(t, cluster), "tcp"); !strings.Contains(f.Do, "check that host") {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestALossThatOnlyTheProcessKnowsReplacesTheGoodFinding(t *testing.T) {
+	ofProcess := Finding{Of: "process", Check: "failover", Verdict: Warning, Subject: "prod"}
+	for verdict, wantOf := range map[Verdict]string{OK: "process", Warning: ClusterHeading("prod")} {
+		own := Finding{Of: ClusterHeading("prod"), Check: "failover", Verdict: verdict}
+		if got := withOneFailoverFinding([]Finding{own, ofProcess}); len(got) != 1 || got[0].Of != wantOf {
+			t.Errorf("doctor's own finding is %s: %+v", verdict, got)
+		}
+	}
+}

@@ -47,10 +47,7 @@ func (d *doctor) reportProbe(f *findings, s *clusterState, target *server, path 
 	case refused != nil: // only this path is refused: see [checkAccess]
 		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that responds counts as ready", "%s", refused)
 	case r.Kind == health.Credential:
-		target.cause = cause.Unauthorized
-		// With a configuration file, doctor knows the command that renews this credential.
-		renew := d.howToRenewCredential(cause.Unauthorized.Remedy(cause.Reader{ViaHosts: s.viaHosts}), s.config.Kubeconfig.Path)
-		f.fail(check, renew, "the server refuses the credential of the kubeconfig's user (401)")
+		d.report(f, s, target, check, cause.Unauthorized, "the server refuses the credential of the kubeconfig's user (401)")
 	case r.Code == 0:
 		d.report(f, s, target, check, r.Diagnosis, "no response: %v", r.Err)
 	case r.Kind != health.Pass && r.Host != nil:
@@ -110,7 +107,7 @@ func (s *clusterState) blameRefusingServers(found []Finding, servers []*server) 
 		case accepting >= 0:
 			f.Do = compareWith(servers[accepting])
 		case len(servers) == 1:
-			f.Do = unlessServersDisagree + f.Do
+			f.Do += unlessServersDisagree
 		}
 	}
 	return found
@@ -128,7 +125,7 @@ func (d *doctor) verify(s *clusterState, servers []*server) (found []Finding) {
 		addresses[tracker.Record(target.id)] = verify.Address{
 			Server: target.id, Primary: !target.named && !target.discovered, Configured: target.named, Discovered: target.discovered,
 			NamedAgain: target.namedAgain,
-			Retained:   target.discovered && slices.Contains(s.cached.Unlisted, target.id) && !slices.Contains(s.failover.Listed, target.id),
+			Retained:   target.discovered && slices.Contains(s.cached.Unlisted, target.id) && !slices.Contains(s.lookup.Listed, target.id),
 		}
 	}
 	tracker.SetAddresses(addresses, now)

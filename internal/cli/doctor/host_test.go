@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 func TestAHealthyConfiguration(t *testing.T) {
@@ -25,7 +26,7 @@ func TestAHealthyConfiguration(t *testing.T) {
 ok kubeconfig of cluster prod
 ok credential of cluster prod
 ok tcp of cluster prod, A
-warning tls of cluster prod, A
+ok tls of cluster prod, A
 ok clock of cluster prod, A
 ok readyz of cluster prod, A
 ok discovery of cluster prod
@@ -35,13 +36,13 @@ ok probe-user of cluster prod
 ok credential of credential broker
 ok identity of credential broker
 ok impersonation of credential broker
-warning authority of cluster prod
+ok authority of cluster prod
 ok secret-files of this host
 ok control-socket of this host
 ok audit of this host
 ok state of this host
 ok port of listener tls
-warning certificate of listener tls
+ok certificate of listener tls
 ok socket of listener sock
 warning process of process
 `
@@ -91,7 +92,7 @@ func TestTroubleOnTheHost(t *testing.T) {
 			_, key := s.CA.ServerCertificate(f.t)
 			write(f.t, f.path("tls.key"), string(key))
 		}, nil, "certificate", "does not match", "its matching key", Failed},
-		"a certificate for another name": {nil, []string{"identify: [bearer],", "identify: [bearer], hosts: [relay.example.org],"}, "certificate", "tls.crt matches its key, and expires", "renew it", Warning},
+		"a certificate for another name": {nil, []string{"identify: [bearer],", "identify: [bearer], hosts: [relay.example.org],"}, "certificate", "is not valid for relay.example.org", "issue one for that name", Warning},
 		"no control socket":              {nil, []string{"admin: {controlSocket: DIR/admin.sock}", "admin: {}"}, "process", "has no control socket", "admin.controlSocket", Warning},
 		"no process":                     {nil, nil, "process", "kuberelay is not running", "run kuberelay serve --config=DIR/config.yaml", Warning},
 	} {
@@ -136,7 +137,8 @@ func TestACertificateIsForTheNameThatClientsUse(t *testing.T) {
 
 func TestClientAuthorities(t *testing.T) {
 	s, f := brokered(t, &reviews{})
-	write(t, f.path("client-ca.crt"), string(s.CA.PEM)+string(s.CA.PEM))
+	due := pki.NewAuthority("old", pki.Until(time.Now().Add(time.Hour)))
+	write(t, f.path("client-ca.crt"), string(s.CA.PEM)+string(due.PEM))
 	with := []string{"keyFile: DIR/tls.key}", "keyFile: DIR/tls.key, clientCAFile: DIR/client-ca.crt}", "identify: [bearer]", "identify: [bearer, certificate]"}
 	if got := first(t, f.examine(with...), "client-ca"); got.Verdict != Warning || !strings.Contains(got.Text, "expires in") {
 		t.Errorf("%+v, want that the authority expires soon", got)

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"net"
 	"net/url"
+	"time"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
@@ -36,7 +37,7 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 		if l.TLS != nil {
 			d.listenerCertificate(ctx, f, resolved, &resolved.Listeners[i])
 		}
-		if l.AdvertiseURL != "" && running {
+		if l.AdvertiseURL != "" && d.running.Version != "" { // a frozen process would present no certificate
 			d.advertised(ctx, f, l)
 		}
 		all = append(all, f.list...)
@@ -133,7 +134,8 @@ func (d *doctor) advertised(ctx context.Context, f *findings, l *config.Listener
 	own.AddCert(pair.Leaf)
 	ctx, cancel := d.step(ctx)
 	defer cancel()
-	dialer := tls.Dialer{Config: &tls.Config{RootCAs: own, MinVersion: tls.VersionTLS12}}
+	whileValid := func() time.Time { return pair.Leaf.NotBefore } // another check reports its expiry
+	dialer := tls.Dialer{Config: &tls.Config{RootCAs: own, Time: whileValid, MinVersion: tls.VersionTLS12}}
 	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
 	if err != nil {
 		do := "correct advertiseURL, or the listener's address, " + l.Address + ", unless only other machines can reach that URL"
@@ -212,12 +214,12 @@ func (d *doctor) clientCAs(f *findings, path string) {
 		return
 	}
 	for _, c := range all {
-		if c.NotAfter.Sub(d.now()) < expiry.Soon {
+		if expiry.Of(c).IsDue(d.now()) {
 			f.warn("client-ca", addSuccessor+", and remove it once no client needs it",
 				"the CA %s in %s %s", c.Subject.CommonName, path, d.until(c.NotAfter))
 			return
 		}
 	}
 	f.ok("client-ca", "%s in %s; the first %s",
-		message.Count(len(all), "client CA certificate"), path, d.until(expiry.First(all)))
+		message.Count(len(all), "client CA certificate"), path, d.until(expiry.First(all).Expires))
 }

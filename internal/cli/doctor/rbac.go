@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
@@ -29,9 +30,15 @@ func (o *credentialSet) checkPermissions(
 	}
 	if err != nil {
 		where := u.Cluster
-		do := o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig)
+		do := cause.CredentialRefused.Remedy(cause.Reader{Operator: true}) + "; or correct the cluster that grants use it for"
+		if usercred.IsFile(kubeconfig) {
+			do = o.d.howToRenewCredential("renew it", kubeconfig)
+		}
+		if !errors.Is(err, whoami.ErrRefused) {
+			do = cause.FailsRequests.Remedy(cause.Reader{})
+		}
 		if errors.Is(err, whoami.ErrRefused) && len(r.responsive)+len(r.further) == 1 {
-			do = unlessServersDisagree + do
+			do += unlessServersDisagree
 		}
 		if errors.Is(err, errAnonymous) {
 			do = "use https, and a kind of credential that reaches the API server: a gateway that ends TLS drops client certificates"

@@ -52,8 +52,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 	host := target.url.Hostname()
 	via, err := s.endpoint.Proxy(&http.Request{URL: target.url, Header: http.Header{}})
 	if err != nil {
-		target.cause = cause.EgressProxy
-		f.fail("egress-proxy", "correct proxy-url in the kubeconfig, or HTTPS_PROXY and NO_PROXY", "%v", err)
+		d.report(f, s, target, "egress-proxy", cause.EgressProxy, "%v", err)
 		return
 	}
 	if via != nil {
@@ -82,7 +81,6 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 		return
 	}
 	if via != nil && !d.tunnel(ctx, f, s, target) {
-		target.cause = cause.EgressProxy
 		return
 	}
 	sent := d.now()
@@ -208,7 +206,7 @@ func (d *doctor) reportRequestError(f *findings, s *clusterState, target *server
 		err = u.Err
 	}
 	switch why := cause.OfError(err); why {
-	case cause.CertificateExpired:
+	case cause.CertificateExpired, cause.CertificateNotYetValid, cause.CertificateCAExpired:
 		d.report(f, s, target, "tls", why, "the certificate of %s is not valid now: %v", target.id, err)
 	case cause.CertificateName:
 		name, _ := errors.AsType[x509.HostnameError](err)
@@ -230,14 +228,14 @@ func (d *doctor) reportRequestError(f *findings, s *clusterState, target *server
 
 // certificate examines the server's certificate, which has been verified.
 func (d *doctor) certificate(f *findings, s *clusterState, target *server, state *tls.ConnectionState) {
-	expires := expiry.First(state.PeerCertificates)
+	dates := expiry.First(state.PeerCertificates)
+	expires := dates.Expires
 	verified := "is verified"
 	if s.endpoint.TLS != nil && s.endpoint.TLS.InsecureSkipVerify {
 		verified = "is not verified"
 	}
-	if expires.Sub(d.now()) < expiry.Soon {
-		f.warn("tls", "renew it: kubeadm certs renew all, or the usual way for this cluster",
-			"the certificate of %s %s, and %s", target.id, verified, d.until(expires))
+	if dates.IsDue(d.now()) {
+		f.warn("tls", d.remedy(s, cause.CertificateExpired), "the certificate of %s %s, and %s", target.id, verified, d.until(expires))
 		return
 	}
 	f.ok("tls", "its certificate %s, and %s", verified, d.until(expires))

@@ -9,9 +9,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -61,6 +61,6 @@ func (d *doctor) ownCertificate(f *findings, lease *auth.Lease) bool {
 		return false
 	}
 	do := "ask kuberelay's operator for a new kubeconfig, which this prints: kuberelay kubeconfig --client=" + message.OneLine(c.Subject.CommonName)
-	d.expires(f, "credential", do, credentialKind(lease)+",", c.NotAfter)
+	d.expires(f, "credential", do, credentialKind(lease)+",", expiry.At(c.NotAfter))
 	return true
 }

@@ -99,7 +99,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err := r.chooseAccount(ctx, c, old.Installation); err != nil {
 		return r, err
 	}
-	kubeconfig, err := c.kubeconfig(r.Token)
+	kubeconfig, err := c.kubeconfig(o.Name, r.Token)
 	if err != nil {
 		return r, err
 	}

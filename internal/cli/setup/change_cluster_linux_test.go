@@ -127,6 +127,20 @@ func TestAReplacedClusterKeepsAllButItsFiles(t *testing.T) {
 	}
 }
 
+func TestARenamedClusterIsReplacedInItsFiles(t *testing.T) {
+	f, added := twoClusters(t)
+	text := string(must(os.ReadFile(f.Config)))
+	text = strings.Replace(text, `- name: "staging"`, "- name: test", 1)
+	write(t, f.Config, strings.ReplaceAll(text, `cluster: "staging"`, "cluster: test"))
+	f.staging, f.Replace, f.Name = newHost(t), true, "test"
+	f.Print = f.staging.Print
+	must(f.add(t))
+	if server := generatedServer(added.Kubeconfig, "staging", added.Token); server == nil || server.Server != f.staging.api.URL {
+		t.Errorf("%s has the server %+v", added.Kubeconfig, server)
+	}
+	wantText(t, f.staging.printed, "needs on cluster test")
+}
+
 func TestARemovalOrReplacementThatIsRefusedChangesNothing(t *testing.T) {
 	for want, c := range map[string]struct {
 		replace bool

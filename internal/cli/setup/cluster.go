@@ -87,8 +87,8 @@ func prepareServer(server *api.Cluster) error {
 	return nil
 }
 
-// kubeconfig returns a kubeconfig for the same server that authenticates with tokenFile.
-func (c *cluster) kubeconfig(tokenFile string) ([]byte, error) {
+// kubeconfig returns a kubeconfig for the same server that authenticates with tokenFile. entry names its entries.
+func (c *cluster) kubeconfig(entry, tokenFile string) ([]byte, error) {
 	server := &api.Cluster{
 		Server: c.server.Server, TLSServerName: c.server.TLSServerName, ProxyURL: c.server.ProxyURL,
 		CertificateAuthorityData: pemcert.Extract(c.server.CertificateAuthorityData),
@@ -100,10 +100,10 @@ func (c *cluster) kubeconfig(tokenFile string) ([]byte, error) {
 		}
 	}
 	return clientcmd.Write(api.Config{
-		Clusters:       map[string]*api.Cluster{c.Name: server},
-		AuthInfos:      map[string]*api.AuthInfo{c.Name: {TokenFile: tokenFile}},
-		Contexts:       map[string]*api.Context{c.Name: {Cluster: c.Name, AuthInfo: c.Name}},
-		CurrentContext: c.Name,
+		Clusters:       map[string]*api.Cluster{entry: server},
+		AuthInfos:      map[string]*api.AuthInfo{entry: {TokenFile: tokenFile}},
+		Contexts:       map[string]*api.Context{entry: {Cluster: entry, AuthInfo: entry}},
+		CurrentContext: entry,
 	})
 }
 

@@ -9,12 +9,20 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // replace writes a new kubeconfig and token for a configured cluster. It does not edit the configuration.
 func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, d *disk) (err error) {
-	if err := r.checkReplaceable(o.Name); err != nil {
+	i := slices.Index(ClusterNames(r.Configuration), o.Name)
+	if i < 0 {
+		return fmt.Errorf("there is no cluster %q to replace: the configuration has %s; for a new one, leave out --replace",
+			o.Name, message.List(ClusterNames(r.Configuration)))
+	}
+	entry := entryName(&r.Configuration.Clusters[i])
+	r.Kubeconfig, r.Token = clusterFiles(filepath.Dir(r.Kubeconfig), entry)
+	if err := r.checkReplaceable(&r.Configuration.Clusters[i], entry); err != nil {
 		return err
 	}
 	c, err := o.connect()
@@ -34,7 +42,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, d *disk) (
 	if err := r.keepOrChooseAccount(ctx, c); err != nil {
 		return err
 	}
-	kubeconfig, err := c.kubeconfig(r.Token)
+	kubeconfig, err := c.kubeconfig(entry, r.Token)
 	if err != nil {
 		return err
 	}
@@ -66,19 +74,14 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, d *disk) (
 
 // checkReplaceable checks that kuberelay generated the cluster's files and that no other cluster uses its token. It
 // warns of the settings that may still describe the earlier cluster.
-func (r *AddedCluster) checkReplaceable(name string) error {
+func (r *AddedCluster) checkReplaceable(served *config.Cluster, entry string) error {
 	cfg := r.Configuration
-	i := slices.Index(ClusterNames(cfg), name)
-	if i < 0 {
-		return fmt.Errorf("there is no cluster %q to replace: the configuration has %s; for a new one, leave out --replace",
-			name, message.List(ClusterNames(cfg)))
-	}
-	served := &cfg.Clusters[i]
+	name := served.Name
 	if healthCredential(served) != nil {
 		return fmt.Errorf("the cluster %s has no service account, because its users have their own credentials: "+
 			"put its new address and CA into %s, and run kuberelay renew --kubeconfig=FILE", name, served.Kubeconfig.Path)
 	}
-	generated := !fileExists(r.Kubeconfig) || generatedServer(r.Kubeconfig, name, r.Token) != nil
+	generated := !fileExists(r.Kubeconfig) || generatedServer(r.Kubeconfig, entry, r.Token) != nil
 	if !generated || served.Kubeconfig.Path != r.Kubeconfig {
 		return fmt.Errorf("kuberelay has not written %s, so it does not replace it: put the new address and credential into that file, and apply the roles of kuberelay rbac --cluster=%s",
 			served.Kubeconfig.Path, name)

@@ -251,7 +251,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 	}
 	r.Namespace = o.Namespace
 	r.ServiceAccount = o.ServiceAccount
-	kubeconfig, err := c.kubeconfig(r.Token)
+	kubeconfig, err := c.kubeconfig(c.Name, r.Token)
 	if err != nil {
 		return r, err
 	}

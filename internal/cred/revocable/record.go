@@ -19,6 +19,7 @@ import (
 //	idToken:ISSUER#CLAIM=VALUE
 //	idToken:ISSUER#CLAIM=VALUE#AUDIENCE
 //	client:NAME
+//	owner:NAME
 //	complete
 //
 // The parts in capitals are percent-encoded where necessary. Any other word is kept and has no effect, because a
@@ -164,6 +165,28 @@ func (r Record) Clients(original string, configured func(client string) bool) (n
 		return []string{original}
 	}
 	return names
+}
+
+// ownerWord begins the word that says whose a revoked certificate or token was. It is only for display.
+const ownerWord = "owner:"
+
+// WithOwner records the client of a revoked credential, unless that is empty or the record has one. Like
+// [Owner], it is no method, because the methods of Record are part of the public API.
+func WithOwner(r Record, client string) Record {
+	if client == "" || Owner(r) != "" {
+		return r
+	}
+	return r.Merge(Record(ownerWord + escape(client)))
+}
+
+// Owner returns the name that was passed to [WithOwner], with unprintable characters encoded.
+func Owner(r Record) string {
+	for _, word := range r.Words() {
+		if name, is := strings.CutPrefix(word, ownerWord); is {
+			return name
+		}
+	}
+	return ""
 }
 
 // IsComplete reports whether a host has recorded all credentials of the revoked name, even if there were none.

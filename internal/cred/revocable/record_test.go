@@ -57,3 +57,10 @@ func FuzzRecord(f *testing.F) {
 		}
 	})
 }
+
+func TestAnOwnerIsKeptAndCoversNothing(t *testing.T) {
+	r := WithOwner(WithOwner(WithOwner("", ""), "ann"), "bob")
+	if r != "owner:ann" || Owner(r) != "ann" || r.Entries() != nil || Owner("complete") != "" {
+		t.Errorf("%q has the owner %q and the entries %v", r, Owner(r), r.Entries())
+	}
+}

@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// AuthorityExpiry returns when the kubeconfig's CA expires, or the zero time if the system's CAs are used.
-func (c *Cluster) AuthorityExpiry() time.Time {
+// AuthorityExpiry returns the dates of the kubeconfig's CA, which are zero if the system's CAs are used.
+func (c *Cluster) AuthorityExpiry() expiry.Dates {
 	return expiry.Last(pemcert.Parse(c.kubeconfig.Endpoint().Authority))
 }
 
@@ -39,6 +39,7 @@ func (c *Cluster) CredentialState() CredentialState {
 	state.Stale = notFetched && c.personal && time.Since(c.fetchFailed.Load()) >= failureShownFor
 	refusing := false
 	accepting := false
+	var acceptedSince time.Time // when the first of the accepting upstreams became so
 	for _, s := range c.activeServers() {
 		s = c.reported(s)
 		switch {
@@ -48,21 +49,25 @@ func (c *Cluster) CredentialState() CredentialState {
 		case s.Diagnosis == cause.Unauthorized, s.Diagnosis == cause.ClientCertificate:
 			refusing = true
 		case s.Diagnosis.Serves():
+			if !accepting || s.Since.Before(acceptedSince) {
+				acceptedSince = s.Since
+			}
 			accepting = true
 		}
 	}
 	if refusing {
 		state.Refused = !accepting
 	} else if accepting { // a gateway may respond to the probes itself
-		state.Refused = c.requestWasRefused()
+		state.Refused = c.requestWasRefused(acceptedSince)
 	}
 	return state
 }
 
 // requestWasRefused reports whether the latest request has recently got a 401 for the credential that is still in use.
-func (c *Cluster) requestWasRefused() bool {
+// One from before the given time does not count: the health checks have recovered since, as after a revocation is lifted.
+func (c *Cluster) requestWasRefused(after time.Time) bool {
 	refused, at := forward.LastRefusal(c.route)
-	if time.Since(at) >= failureShownFor {
+	if time.Since(at) >= failureShownFor || at.Before(after) {
 		return false
 	}
 	ended, cancel := context.WithCancel(context.Background())

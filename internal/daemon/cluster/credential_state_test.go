@@ -9,6 +9,8 @@ import (
 
 	"k8s.io/client-go/rest"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
 // The server responds to probes whatever their credential, as a gateway may.
@@ -53,5 +55,24 @@ func TestAnOldFailureOfAUsersPluginIsStale(t *testing.T) {
 	c.fetchFailed.Store(time.Now().Add(-failureShownFor))
 	if state := c.CredentialState(); !state.Stale {
 		t.Errorf("two minutes later: %+v", state)
+	}
+}
+
+func TestARefusalEndsWhenTheHealthChecksRecover(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 1)
+	c := run(t, all, frequentProbes)
+	c.awaitState(all[0].Addr, "READY")
+	all[0].Handle("/readyz", fakeapi.Text(http.StatusUnauthorized, ""))
+	all[0].RequireToken("another")
+	if code, err := c.route.Authenticate(t.Context(), c.kubeconfig); code != http.StatusUnauthorized {
+		t.Fatalf("the request got %d, %v", code, err)
+	}
+	c.awaitState(all[0].Addr, "MISCONFIGURED")
+	all[0].RequireToken("")
+	all[0].Handle("/readyz", fakeapi.Text(http.StatusOK, "ok"))
+	c.awaitState(all[0].Addr, "READY")
+	if c.CredentialState().Refused {
+		t.Error("the credential still counts as refused")
 	}
 }

@@ -141,7 +141,7 @@ func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := c.logs.FilterMessageSnippet("the kubeconfig's server is a proxy; requests").Len(); n != 1 || len(c.IDs()) != 1 {
+	if n := c.logs.FilterMessageSnippet("the kubeconfig's server is taken for a proxy; requests").Len(); n != 1 || len(c.IDs()) != 1 {
 		t.Errorf("%d lines, upstreams %v, want one of each", n, c.IDs())
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/relay/route"
 )
 
 // failoverLog decides when to log the failover summary, a line that says whether the cluster has failover.
@@ -53,7 +54,7 @@ func (c *Cluster) failoverHint() string {
 	if v.Available || v.Line == "" || result == endpoints.Disabled || result == endpoints.Hosts {
 		return ""
 	}
-	return "; " + v.Line
+	return "; " + v.Hint
 }
 
 // failoverVerdict returns the zero value until discovery and the first probes have finished.
@@ -67,33 +68,34 @@ func (c *Cluster) failoverVerdict(adjust func(*member, *endpoints.Address)) endp
 
 // failoverFacts describes each member by its latest probe, and then calls adjust.
 func (c *Cluster) failoverFacts(adjust func(*member, *endpoints.Address)) (f endpoints.Failover, complete bool) {
-	found := c.discovery.Found()
-	f = endpoints.Failover{
-		Discovery: c.discovery.Result(), Listed: found.All(), PrimaryListed: found.PrimaryListed, Flags: c.personal,
+	lookup := c.discovery.Summary()
+	lookup.ViaHosts = c.viaHosts()
+	if lookup.Result == endpoints.Pending && c.identity.Load().CredentialFails() {
+		lookup.Result = endpoints.Failed
 	}
-	if f.Discovery == endpoints.Pending && c.identity.Load().CredentialFails() {
-		f.Discovery = endpoints.Failed
-	}
-	complete = f.Discovery != endpoints.Pending
-	if c.viaHosts() {
-		f.Discovery = endpoints.Hosts
-	}
+	complete = lookup.Result != endpoints.Pending
+	var direct, relayed []endpoints.Address
 	for id, m := range c.members.all() {
+		server, _ := route.Split(id)
 		// Skip a DNS name whose addresses are members themselves, so that no server counts twice.
-		if m.relayed() || m.leaving || c.names.Addresses()[id] != nil {
+		if m.leaving || c.names.Addresses()[server] != nil {
 			continue
 		}
 		if !m.worked.Load() && m.probes.Load() < 2 { // a first probe may just have been slow
 			complete = false
 		}
 		a := endpoints.Address{
-			ID: id, Discovered: m.source == admin.SourceDiscovered, Cause: m.latestCause(),
+			ID: server, Discovered: m.source == admin.SourceDiscovered, Cause: m.latestCause(),
 			Avoided: m.onStandby(), Responded: m.worked.Load() || m.responded.Load(), Proxied: m.proxy != nil,
 		}
 		adjust(m, &a)
-		f.Addresses = append(f.Addresses, a)
+		if m.relayed() {
+			relayed = append(relayed, a)
+		} else {
+			direct = append(direct, a)
+		}
 	}
-	return f, complete
+	return endpoints.Gather(lookup, append(direct, relayed...), c.personal), complete
 }
 
 // asInStatus adjusts an address to the state and the breaker that the status shows beside the failover summary.

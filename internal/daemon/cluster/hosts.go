@@ -30,6 +30,8 @@ type hostDiscovery struct {
 	upstreams    hosts.Upstreams // which upstreams are hosts
 	wake         wake.Signal     // a probe has new information for run
 	serverIsHost atomic.Bool     // the kubeconfig's server is a host, so API servers must not be discovered
+	// serverIsListed is true if the kubeconfig lists its server as a host. That decides only how messages are worded.
+	serverIsListed atomic.Bool
 
 	responded     chan struct{} // closed when some probe has shown whether the upstreams are hosts
 	respondedOnce sync.Once
@@ -53,6 +55,7 @@ func (f *hostDiscovery) open() {
 				zap.Error(err))
 		}
 	}
+	f.serverIsListed.Store(ListsServer(c.kubeconfig.Endpoint(), seeds))
 	hostList := hosts.NewService(seeds, c.cache.LoadHosts(origin))
 	f.mu.Lock()
 	defer f.mu.Unlock()

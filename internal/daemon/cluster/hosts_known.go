@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"net/url"
+	"slices"
+	"strings"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // KnownHost is a kuberelay host that a command can connect to.
@@ -34,4 +37,11 @@ func KnownHosts(e *auth.Endpoint, seeds []string, directory string) (all []Known
 		all = append(all, h)
 	}
 	return all
+}
+
+// ListsServer reports whether a kubeconfig's server is among the hosts that the kubeconfig lists.
+func ListsServer(e *auth.Endpoint, seeds []string) bool {
+	return slices.ContainsFunc(hosts.NewService(seeds, nil).Members(), func(h hosts.Member) bool {
+		return strings.EqualFold(h.ID, upstream.HostPort(e.URL))
+	})
 }

@@ -28,7 +28,8 @@ func (l *lostStreams) record(result, reason string, gap time.Duration) {
 	l.cluster.metrics.StreamResumed(l.cluster.name, result, reason, gap)
 	continued := result == admin.ResumeDone
 	continuedShared := continued && reason == admin.ResumeShared
-	if continuedShared || reason == admin.ResumeUnread {
+	endedAsDirect := result == admin.ResumeImpossible && (reason == admin.ResumeEnded || reason == admin.ResumeShared)
+	if continuedShared || endedAsDirect || reason == admin.ResumeUnread {
 		return // the stream has not lost its API server
 	}
 	l.mu.Lock()

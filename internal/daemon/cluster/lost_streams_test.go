@@ -26,6 +26,7 @@ func TestStreamsThatAreLostTogetherAreReportedTogether(t *testing.T) {
 	lost(admin.ResumeFailed, admin.ResumeLost, 0)
 	lost(admin.ResumeDone, admin.ResumeEnded, 0)
 	lost(admin.ResumeImpossible, admin.ResumeDown, 0)
+	lost(admin.ResumeImpossible, admin.ResumeEnded, 0) // it has not lost its server
 	c.await("a log line", func() bool { return len(lines()) > 0 })
 	lost(admin.ResumeDone, admin.ResumeLost, 0)
 	c.await("another one", func() bool { return len(lines()) > 1 })

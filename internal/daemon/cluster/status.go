@@ -28,6 +28,7 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 	if v := failover.Verdict(); complete && v.Line != "" {
 		s.Failover = v.Line
 		s.HasFailover = &v.Available
+		s.FailoverLost = new(v.FailoverLost())
 	}
 	if !s.Ready {
 		s.Reason = c.noneUsable(c.group.Snapshot()).Error()
@@ -137,6 +138,9 @@ func (c *Cluster) upstreamNoun() string { return hosts.UpstreamNoun(c.viaHosts()
 // viaHosts reports whether the kubeconfig leads to kuberelay hosts. A list of hosts shows that even while all
 // of them are down.
 func (c *Cluster) viaHosts() bool {
+	if c.hosts.serverIsListed.Load() {
+		return true
+	}
 	for id, m := range c.members.all() {
 		if m.advertised {
 			return true

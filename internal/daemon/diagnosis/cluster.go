@@ -31,6 +31,38 @@ func (r *report) cluster(c admin.ClusterStatus) {
 	for _, u := range c.Upstreams {
 		r.upstream(c, u)
 	}
+	if isLost(c) {
+		r.add(Warning, "failover", r.lossRemedy(c), "cluster %s has lost failover, so the next failure is an outage", c.Name)
+		r.setSubject(c.Name)
+	}
+}
+
+func isLost(c admin.ClusterStatus) bool { return c.FailoverLost != nil && *c.FailoverLost }
+
+func breakerIsOpen(u admin.UpstreamStatus) bool {
+	return u.Breaker == "open" || u.Breaker == "half-open"
+}
+
+// lossRemedy is the remedy for a cluster that has lost failover.
+func (r *report) lossRemedy(c admin.ClusterStatus) string {
+	var causes []cause.Cause
+	for _, u := range c.Upstreams {
+		switch why := causeOf(u); {
+		case !why.Serves():
+			causes = append(causes, upstreamCauseIn(c, u))
+		case breakerIsOpen(u):
+			causes = append(causes, cause.FailsRequests)
+		}
+	}
+	return r.remedy(cause.OfLoss(causes), c)
+}
+
+// upstreamCauseIn blames an upstream that refuses a credential which another one accepts.
+func upstreamCauseIn(c admin.ClusterStatus, u admin.UpstreamStatus) cause.Cause {
+	if causeOf(u) == cause.Unauthorized && hasState(c, "READY") {
+		return cause.UnauthorizedHere
+	}
+	return causeOf(u)
 }
 
 // outageRemedy is the remedy for a cluster in which no upstream serves.
@@ -75,10 +107,7 @@ func hasState(c admin.ClusterStatus, state string) bool {
 
 // upstream adds the problem of an upstream, if it has one.
 func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
-	why := causeOf(u)
-	if why == cause.Unauthorized && hasState(c, "READY") {
-		why = cause.UnauthorizedHere
-	}
+	why := upstreamCauseIn(c, u)
 	var facts []string
 	severity := Notice
 	remedy := r.remedy(cause.FailsRequests, c)
@@ -96,7 +125,10 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 	case u.Failing != nil:
 		facts = []string{fmt.Sprintf("returned %d for %s, which another server served", u.Failing.Code, u.Failing.Kind)}
 	}
-	if (u.Breaker == "open" || u.Breaker == "half-open") && u.State != "DOWN" {
+	if breakerIsOpen(u) && u.State != "DOWN" {
+		if isLost(c) {
+			severity = Warning
+		}
 		if facts == nil {
 			facts = []string{"passes its health checks"}
 		}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 )
 
@@ -32,7 +31,7 @@ func (r *report) credentials(s admin.Status) {
 		switch name := strings.TrimSuffix(c.Kind+" certificate of "+c.Name, " of "); {
 		case r.now.After(c.ExpiresAt):
 			r.add(errorIf(needed), "expiry", renew, "the %s has expired", name)
-		case c.ExpiresAt.Sub(r.now) < expiry.Soon:
+		case IsDue(c, r.now):
 			r.add(Warning, "expiry", renew, "the %s expires in %s", name, r.distance(c.ExpiresAt))
 		}
 	}

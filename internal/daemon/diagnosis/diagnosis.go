@@ -39,7 +39,7 @@ const (
 type Problem struct {
 	admin.Problem
 	Of          string // doctor's heading
-	Subject     string // the name of the cluster that is not ready, or the URL of the issuer that fails; otherwise ""
+	Subject     string // the cluster that is not ready or has lost failover, or the URL of the issuer that fails; otherwise ""
 	FailsDoctor bool   // otherwise doctor warns
 
 	stillServes bool // it is an error that fails no request

@@ -3,9 +3,11 @@ package diagnosis
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/recording"
@@ -52,6 +54,9 @@ func clusterWithCauses(c admin.ClusterStatus) admin.ClusterStatus {
 	}
 	if c.HasFailover == nil && c.Failover != "" {
 		c.HasFailover = new(strings.HasPrefix(c.Failover, "failover between"))
+	}
+	if c.FailoverLost == nil && c.Failover != "" { // up to v0.13.0
+		c.FailoverLost = new(strings.HasSuffix(c.Failover, "The next failure is an outage"))
 	}
 	return c
 }
@@ -127,4 +132,12 @@ func needsRestart(reload *admin.ReloadStatus) bool {
 
 func containsAny(text string, parts ...string) bool {
 	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
+}
+
+// IsDue reports whether a certificate is due for renewal. A process of v0.13.0 or earlier gives only its expiry.
+func IsDue(c admin.CertificateStatus, now time.Time) bool {
+	if c.DueAt.IsZero() {
+		return expiry.At(c.ExpiresAt).IsDue(now)
+	}
+	return now.After(c.DueAt)
 }

@@ -34,7 +34,7 @@ func TestAReleasedReasonLeadsToItsRemedy(t *testing.T) {
 		"an unknown text":                   {otherReady: true, state: "DOWN", reason: "something new", remedy: "keeps probing"},
 
 		"the only host is drained": {viaHosts: true, state: "DEGRADED", reason: "an operator has drained the host", remedy: "undrain"},
-		"a cut-off host":           {viaHosts: true, otherReady: true, state: "DEGRADED", reason: "the host cannot reach the cluster", remedy: "check that host"},
+		"a cut-off host":           {viaHosts: true, otherReady: true, state: "DEGRADED", reason: "the host cannot reach the cluster", remedy: "check the cluster"},
 		"a refusing host":          {viaHosts: true, otherReady: true, state: "MISCONFIGURED", reason: refused, remedy: "check that host"},
 		"a revoked user": {
 			viaHosts: true, state: "MISCONFIGURED", isError: true,

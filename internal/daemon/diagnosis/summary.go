@@ -52,9 +52,12 @@ func served(clusters []admin.ClusterStatus) string {
 	}
 	with := 0
 	without := 0
+	var lost []string
 	for _, c := range clusters {
 		switch {
 		case c.HasFailover == nil:
+		case isLost(c):
+			lost = append(lost, c.Name)
 		case *c.HasFailover:
 			with++
 		default:
@@ -62,6 +65,12 @@ func served(clusters []admin.ClusterStatus) string {
 		}
 	}
 	switch {
+	case len(lost) > 0 && len(clusters) == 1:
+		return text + ", but has lost failover"
+	case len(lost) == 1:
+		return text + ", but " + lost[0] + " has lost failover"
+	case len(lost) > 1:
+		return fmt.Sprintf("%s, but %d have lost failover", text, len(lost))
 	case without > 0 && without == len(clusters):
 		return text + ", without failover"
 	case without > 0:
@@ -89,7 +98,7 @@ func unserved(credentials []admin.CredentialStatus) string {
 	return fmt.Sprintf("; but the clients of %d credentials get 503", len(names))
 }
 
-// CountServers returns how many of the clusters' servers are READY and undrained, how many there are, and what they
+// CountServers returns how many of the clusters' servers serve and are undrained, how many there are, and what they
 // are called. It counts no load balancer beside its servers, no route through a peer, and no private address.
 func CountServers(clusters []admin.ClusterStatus) (ready, total int, noun string) {
 	viaHosts := 0
@@ -102,7 +111,7 @@ func CountServers(clusters []admin.ClusterStatus) (ready, total int, noun string
 				continue
 			}
 			total++
-			if !u.Draining && isReadyByAnyRoute(c, u) {
+			if !u.Draining && servesByAnyRoute(c, u) {
 				ready++
 			}
 		}
@@ -113,8 +122,14 @@ func CountServers(clusters []admin.ClusterStatus) (ready, total int, noun string
 	return ready, total, hosts.UpstreamNoun(viaHosts > 0)
 }
 
-func isReadyByAnyRoute(c admin.ClusterStatus, server admin.UpstreamStatus) bool {
-	return server.State == "READY" || slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool {
-		return u.State == "READY" && u.Through != "" && u.ID == route.ID(server.ID, u.Through)
+func servesByAnyRoute(c admin.ClusterStatus, server admin.UpstreamStatus) bool {
+	return serves(server) || slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool {
+		return serves(u) && u.Through != "" && u.ID == route.ID(server.ID, u.Through)
 	})
+}
+
+// serves reports whether clients can use an upstream. They can although the health checks' credential is refused.
+func serves(u admin.UpstreamStatus) bool {
+	onlyWarns := u.State != "DOWN" && causeOf(u).Severity() == cause.Warning && causeOf(u) != cause.HostDrained
+	return (u.State == "READY" || onlyWarns) && !breakerIsOpen(u)
 }

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -25,6 +26,9 @@ func TestTheSummary(t *testing.T) {
 	unreadable := status(two)
 	unreadable.Credentials = []admin.CredentialStatus{{Name: "ann", Error: "gone", Cause: string(cause.CredentialUnreadable), Unavailable: true}}
 	relayed := upstreams{{ID: "a", State: "DOWN"}, {ID: "a through b", Through: "b", State: "READY"}, ready}
+	lost := cluster(false, upstreams{ready, {State: "READY", Breaker: "open"}})
+	lost.FailoverLost = new(true)
+	probedAnonymously := admin.UpstreamStatus{State: "MISCONFIGURED", Cause: string(cause.ProbedAnonymously)}
 
 	for want, s := range map[string]admin.Status{
 		"2 of 2 API servers ready, the cluster is served, with failover": status(
@@ -35,6 +39,12 @@ func TestTheSummary(t *testing.T) {
 		"2 of 2 kuberelay hosts ready, the cluster is served, with failover":    status(ofHosts),
 		"3 of 3 upstreams ready, all 2 clusters are served, 1 without failover": status(ofHosts, cluster(false, upstreams{ready})),
 
+		"1 of 2 API servers ready, the cluster is served, but has lost failover":          status(lost),
+		"3 of 4 API servers ready, all 2 clusters are served, but prod has lost failover": status(lost, two),
+		"2 of 4 API servers ready, all 2 clusters are served, but 2 have lost failover":   status(lost, lost),
+
+		"3 of 3 API servers ready, the cluster is served, with failover": status(cluster(true, upstreams{probedAnonymously, ready, ready})),
+
 		"4 of 4 API servers ready, all 2 clusters are served, with failover": refusedReload,
 
 		"2 of 2 API servers ready, the cluster is served, with failover; but the clients of credential ann get 503": unreadable,
@@ -44,6 +54,30 @@ func TestTheSummary(t *testing.T) {
 	} {
 		if got := WithProblems(s, time.Now()).Summary; got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestAnOpenBreakerIsAWarningOnlyIfFailoverIsLost(t *testing.T) {
+	for lost, want := range map[bool][]string{false: {"notice upstreams"}, true: {"warning upstreams", "warning failover"}} {
+		c := admin.ClusterStatus{Name: "prod", Ready: true, FailoverLost: &lost, Upstreams: []admin.UpstreamStatus{{State: "READY", Breaker: "open"}}}
+		var got []string
+		for _, p := range WithProblems(admin.Status{Clusters: []admin.ClusterStatus{c}}, time.Now()).Problems {
+			got = append(got, p.Severity+" "+p.Check)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("lost: %t: got %q, want %q", lost, got, want)
+		}
+	}
+}
+
+func TestACertificateIsAProblemFromWhenItIsDue(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Now()
+	for due, want := range map[time.Time]int{now.Add(day): 0, now.Add(-day): 1, {}: 1} { // v0.13.0 gives no date
+		s := admin.Status{Certificates: []admin.CertificateStatus{{Kind: admin.CertificateListener, ExpiresAt: now.Add(25 * day), DueAt: due}}}
+		if got := WithProblems(s, now).Problems; len(got) != want {
+			t.Errorf("due at %v: %+v", due, got)
 		}
 	}
 }

@@ -114,7 +114,7 @@ func (h *host) reload(cfg config.Configuration) {
 
 func (h *host) revoke(name string, until time.Time) {
 	h.t.Helper()
-	err := h.Decide(h.t.Context(), func() error { return errors.Join(h.Revoke(name, until, "has left"), h.Commit()) })
+	err := h.Decide(h.t.Context(), func() error { return errors.Join(h.Revoke(name, "", until, "has left"), h.Commit()) })
 	if err != nil {
 		h.t.Fatal(err)
 	}

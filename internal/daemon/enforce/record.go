@@ -8,11 +8,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
-// Revoke stores a revocation together with the credentials for which its name stands now. The caller holds the lock
-// on decisions, and then calls [Enforcer.Commit].
-func (e *Enforcer) Revoke(name string, until time.Time, reason string) error {
+// Revoke stores a revocation together with the credentials for which its name stands now. owner is the client of
+// a revoked credential, if that is known. The caller holds the lock on decisions, and then calls [Enforcer.Commit].
+func (e *Enforcer) Revoke(name, owner string, until time.Time, reason string) error {
 	former, _ := e.splitRemoved(name)
-	known := e.o.Store.RecordOf(name).Reopened().Merge(former)
+	known := revocable.WithOwner(e.o.Store.RecordOf(name).Reopened().Merge(former), owner)
 	covers := e.o.Access.Load().Directory.Record(name, known)
 	return e.o.Store.RevokeAll([]decision.Revocation{{Client: name, Until: until, Reason: reason, Covers: covers}})
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -38,7 +37,7 @@ type tlsState struct {
 	config   *tls.Config
 	caDigest caDigest
 	issuers  []*x509.Certificate // the client CAs
-	expires  time.Time           // the earliest expiry in the listener's chain
+	expires  expiry.Dates        // of the listener's chain
 	seen     filestate.State
 	failure  string // why the current files cannot be used; "" if they are in use
 }
@@ -182,9 +181,9 @@ func (l *Listener) RefreshCertificates() {
 	l.refreshRevocations(s)
 }
 
-// Expiries returns when the listener's certificate expires, and when the first of its client CAs does. A time is
+// Expiries returns the dates of the listener's certificate, and the earliest of its client CAs. They are
 // zero if the listener has no such certificate.
-func (l *Listener) Expiries() (own, clientCA time.Time) {
+func (l *Listener) Expiries() (own, clientCA expiry.Dates) {
 	c := l.service.Load().Certificates
 	if c == nil {
 		return own, clientCA

@@ -12,10 +12,10 @@ func TestAListenerReportsWhenItsCertificateExpires(t *testing.T) {
 	conn := f.negotiate("http/1.1")
 	defer conn.Close()
 	want := conn.ConnectionState().PeerCertificates[0].NotAfter
-	if own, clientCA := f.Expiries(); !own.Equal(want) || !clientCA.IsZero() {
+	if own, clientCA := f.Expiries(); !own.Expires.Equal(want) || !clientCA.Expires.IsZero() {
 		t.Errorf("expiries %v and %v, want %v and none", own, clientCA, want)
 	}
-	if own, _ := start(t, config.DefaultListener("plain", "127.0.0.1:0", "test")).Expiries(); !own.IsZero() {
+	if own, _ := start(t, config.DefaultListener("plain", "127.0.0.1:0", "test")).Expiries(); !own.Expires.IsZero() {
 		t.Errorf("a listener without TLS expires at %v", own)
 	}
 }

@@ -24,8 +24,10 @@ func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
 		return admin.RequestServed
 	case rec.Target.Subresource == "eviction" && code == http.StatusTooManyRequests: // a disruption budget
 		return admin.RequestServed
-	case rec.IsolatedError:
+	case rec.IsolatedError && rec.Target.Verb == "patch" && code == http.StatusInternalServerError: // an invalid apply
 		return admin.RequestIsolatedError
+	case rec.IsolatedError:
+		return admin.RequestAggregatedAPIError
 	case code >= http.StatusInternalServerError, code == http.StatusTooManyRequests, code == 0 && rec.Duration >= longWait:
 		return admin.RequestClusterFailed
 	case code == 0, code == http.StatusBadRequest, code == http.StatusUnauthorized, code == http.StatusForbidden:

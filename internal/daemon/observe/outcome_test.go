@@ -16,11 +16,15 @@ func TestOutcomesBlameTheRightParty(t *testing.T) {
 		r.Target.Subresource = subresource
 		return r
 	}
+	invalidApply := proxy.Record{Code: 500, IsolatedError: true}
+	invalidApply.Target.Verb = "patch"
 	for want, records := range map[admin.RequestOutcome][]proxy.Record{
-		admin.RequestServed:          {{Code: 200}, {Code: 404}, of("proxy", 500), of("eviction", 429)},
-		admin.RequestClusterFailed:   {{Code: 500}, {Code: 429}, {Duration: time.Minute}},
-		admin.RequestKuberelayFailed: {{Code: 403, Refused: forward.RefusedCredential}, {Code: 503, Refused: forward.RefusedAudit}},
-		admin.RequestRefused:         {{Code: 403}, {Code: 403, Refused: forward.RefusedPolicy}, {}},
+		admin.RequestServed:             {{Code: 200}, {Code: 404}, of("proxy", 500), of("eviction", 429)},
+		admin.RequestClusterFailed:      {{Code: 500}, {Code: 429}, {Duration: time.Minute}},
+		admin.RequestKuberelayFailed:    {{Code: 403, Refused: forward.RefusedCredential}, {Code: 503, Refused: forward.RefusedAudit}},
+		admin.RequestIsolatedError:      {invalidApply},
+		admin.RequestAggregatedAPIError: {{Code: 503, IsolatedError: true}},
+		admin.RequestRefused:            {{Code: 403}, {Code: 403, Refused: forward.RefusedPolicy}, {}},
 	} {
 		for _, r := range records {
 			if got := outcomeOf(&r); got != want {

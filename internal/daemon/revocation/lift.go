@@ -38,7 +38,7 @@ func (s *Service) lift(ctx context.Context, client string, may permit) (lifted b
 		}
 		// other equals client if a peer has revoked the client just now.
 		if other := s.o.Access.Load().RevocationOf(client, time.Now()); other != "" && other != client {
-			return &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: kuberelay revoke %[2]s --lift",
+			return &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: repeat the command with that name",
 				client, other)}
 		}
 		return nil

@@ -26,6 +26,8 @@ type Options struct {
 	Store   *decision.Store
 	Access  *atomic.Pointer[admission.Access] // the current access rules; the service only reads them
 	Aliases func() grant.Aliases
+	// Owner returns the client of a certificate or token, given its name; "" if that is unknown.
+	Owner func(revocable.Name) string
 }
 
 // Service creates and lifts revocations. It is safe for concurrent use.
@@ -166,6 +168,7 @@ func (s *Service) revoke(
 	if err := s.matchable(ctx, client); err != nil {
 		return effect, "", &admin.InvalidError{Err: fmt.Errorf("nothing was revoked, because %s can match nobody on this host: %w", client, err)}
 	}
+	owner := s.o.Owner(revocable.Name(client))
 	// An operator who loses the connection still wants the revocation.
 	err = s.enforcer.Decide(context.WithoutCancel(ctx), func() error {
 		if s.shortens(client, until) {
@@ -173,7 +176,7 @@ func (s *Service) revoke(
 				return err
 			}
 		}
-		err := s.enforcer.Revoke(client, until, reason)
+		err := s.enforcer.Revoke(client, owner, until, reason)
 		s.enforcer.Apply()
 		effect = s.enforcer.Effect(decision.Target{Client: client})
 		omitted = listOmitted(s.enforcer.Omitted(client))

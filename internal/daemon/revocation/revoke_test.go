@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
@@ -67,7 +68,7 @@ func newService(t *testing.T, more ...config.Client) *Service {
 	e.Adopt(cfg, *first, nil)
 	grants := grant.New(grant.Options{Store: store, Access: access})
 	grants.Configure(cfg)
-	return New(e, Options{Store: store, Access: access, Aliases: grants.Aliases})
+	return New(e, Options{Store: store, Access: access, Aliases: grants.Aliases, Owner: func(revocable.Name) string { return "" }})
 }
 
 // wantError fails unless an error has a text; "": there is no error.

@@ -1,6 +1,7 @@
 package endpoints
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -36,7 +37,7 @@ type Address struct {
 func (a Address) works() bool     { return a.Cause.Serves() && !a.Avoided }
 func (a Address) wrongName() bool { return a.Cause == cause.CertificateName }
 
-// Failover has the facts that decide whether a cluster gets failover. The daemon and doctor only gather them.
+// Failover has the facts that decide whether a cluster gets failover. The daemon and doctor get it from [Gather].
 type Failover struct {
 	Discovery Discovery
 	Listed    []string // the addresses that the cluster lists, or has listed and not replaced
@@ -50,13 +51,19 @@ type Failover struct {
 // Verdict says whether a cluster has failover.
 type Verdict struct {
 	// Line says so in words, and otherwise why not and what to do. It is empty if no address works.
-	Line      string
+	Line string
+	// Hint is Line for the time when the only address has failed, so it does not say that nothing is needed.
+	Hint      string
 	Available bool
 	// Lost is true if a server has failed that the cluster should have. Failover may still be available.
 	Lost bool
 	// Warning and Remedy are the two parts of Line if only the egress proxy prevents failover. Otherwise they are empty.
 	Warning, Remedy string
 }
+
+// FailoverLost reports whether the cluster is served, but a failure has left it at most one usable server. The status,
+// doctor and the alert all use this.
+func (v Verdict) FailoverLost() bool { return v.Lost && !v.Available && v.Line != "" }
 
 // Verdict decides whether there is failover.
 func (f Failover) Verdict() Verdict {
@@ -85,9 +92,9 @@ func (f Failover) Verdict() Verdict {
 	case usable == 1 && total > 1:
 		v.Line = fmt.Sprintf("no failover: 1 of %d %ss is usable. The next failure is an outage", total, noun)
 	default:
-		reason, remedy := f.explain()
-		v.Line = "no failover: one address only, because " + reason + ". " + remedy
+		v.Line, v.Hint = f.explain().texts()
 	}
+	v.Hint = cmp.Or(v.Hint, v.Line)
 	return v
 }
 
@@ -103,6 +110,20 @@ func (f Failover) ArePrivate() bool {
 func (f Failover) IsAlias(a Address) bool {
 	reachesListed := f.count(func(other Address) bool { return f.lists(other) && f.expects(other) }) > 0
 	return reachesListed && !f.lists(a)
+}
+
+// Cause returns the cause whose remedy applies if no address works, or a server is lost.
+func (f Failover) Cause() cause.Cause {
+	var causes []cause.Cause
+	for _, a := range f.Addresses {
+		if !a.works() && f.expects(a) {
+			causes = append(causes, a.Cause)
+		}
+	}
+	if main := cause.Main(causes); f.count(Address.works) == 0 && !main.Serves() {
+		return main
+	}
+	return cause.OfLoss(causes)
 }
 
 func (f Failover) lists(a Address) bool { return slices.Contains(f.Listed, a.ID) }
@@ -127,39 +148,6 @@ func (f Failover) redundancy() (usable, total int) {
 		}
 	}
 	return usable, total
-}
-
-func (f Failover) explain() (reason, remedy string) {
-	const otherwise = "Behind a load balancer, as on a managed cluster, nothing is needed; otherwise "
-	nameServers := "add the other servers to clusters[].servers"
-	setName := "set tls-server-name: " + serviceName + " in the kubeconfig"
-	if f.Flags { // also for autostart, which takes neither flag
-		nameServers = "give kuberelay proxy or run the other servers with --servers"
-		setName += ", or give kuberelay proxy or run --tls-server-name=" + serviceName
-	}
-	failing := f.count(func(a Address) bool { return !a.works() })
-	switch {
-	case f.Discovery == Hosts:
-		return "no other kuberelay host is available", "That host still fails over between the API servers that it knows"
-	case f.count(Address.wrongName) > 0:
-		return "the certificates of the other API servers are for other names", otherwise + setName
-	case f.count(func(a Address) bool { return !a.works() && !a.Discovered }) > 0:
-		return "the other addresses are failing", "The checks of kuberelay doctor show why"
-	case f.Discovery == Listed && len(f.Listed) == 1:
-		return "the cluster lists one API server", otherwise + "failover takes a second API server. If the cluster has more than it lists, " + nameServers
-	case failing > 0:
-		return "the other API servers are unreachable or failing", otherwise + "run kuberelay doctor to see why, or " + nameServers
-	case f.Discovery == Disabled:
-		return "discovery is off", otherwise + nameServers
-	case f.Discovery == Insecure:
-		return "discovery needs a kubeconfig that verifies the server's certificate", otherwise + nameServers
-	case f.Discovery == Forbidden:
-		return "the credential may not discover the API servers",
-			otherwise + nameServers + ", or grant it list on endpointslices.discovery.k8s.io in the namespace default"
-	case f.Discovery == BehindProxy:
-		return "the kubeconfig's server is a proxy with a certificate of its own", "Nothing is needed here: failover is up to that proxy"
-	}
-	return "no other API server was discovered", otherwise + nameServers
 }
 
 func (f Failover) count(matches func(Address) bool) (n int) {

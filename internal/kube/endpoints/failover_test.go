@@ -49,12 +49,15 @@ func TestTheVerdictOnFailover(t *testing.T) {
 		"no verified TLS":     {Failover{Discovery: Insecure, Addresses: addresses{own}}, "verifies the server's certificate", false},
 		"no permission":       {Failover{Discovery: Forbidden, Addresses: addresses{own}, Flags: true}, "--servers, or grant it list", false},
 		"a failed lookup":     {Failover{Discovery: Failed, Addresses: addresses{own}}, "clusters[].servers", false},
-		"an own proxy before": {Failover{Discovery: BehindProxy, Addresses: addresses{own}}, "up to that proxy", false},
+		"an own proxy before": {Failover{Discovery: BehindProxy, Addresses: addresses{own}}, "up to that proxy. If it is a node of the cluster, set tls-server-name", false},
 	} {
 		v := c.facts.Verdict()
 		available := strings.HasPrefix(c.line, "failover")
 		if !strings.Contains(v.Line, c.line) || v.Lost != c.lost || v.Available != available || available == strings.HasPrefix(v.Line, "no failover") {
 			t.Errorf("%s: got %+v, want %q, lost: %t", name, v, c.line, c.lost)
+		}
+		if v.FailoverLost() != c.lost || v.Hint == "" || strings.Contains(v.Hint, "nothing is needed") {
+			t.Errorf("%s: failover is lost: %t; a 503 says %q", name, v.FailoverLost(), v.Hint)
 		}
 	}
 	if v := (Failover{Addresses: addresses{with(own, cause.NotReady)}}).Verdict(); v.Line != "" {
@@ -72,5 +75,31 @@ func TestARemedyNamesTheCommandsThatTakeItsFlag(t *testing.T) {
 		if line := (Failover{Discovery: Failed, Addresses: addresses, Flags: true}).Verdict().Line; !strings.Contains(line, want) {
 			t.Errorf("%q, want %q", line, want)
 		}
+	}
+}
+
+func TestAServerWorksIfAnyOfItsRoutesDoes(t *testing.T) {
+	lookup := Lookup{Result: Listed, Listed: []string{"a", "b"}, PrimaryListed: true}
+	direct := []Address{{ID: "a"}, {ID: "b", Cause: cause.ConnectTimeout}}
+	if f := Gather(lookup, direct, false); !f.Verdict().FailoverLost() || f.Cause() != cause.LostUpstream {
+		t.Errorf("without a peer: %+v, because of %s", f.Verdict(), f.Cause())
+	}
+	if v := Gather(lookup, append(direct, Address{ID: "b"}), false).Verdict(); v.Line != "failover between 2 API servers" {
+		t.Errorf("with a route through a peer: %+v", v)
+	}
+}
+
+func TestAServerThatTheClusterHasDroppedIsLost(t *testing.T) {
+	lookup := Lookup{Result: Listed, Listed: []string{"a"}, Unlisted: []string{"b"}}
+	routes := []Address{{ID: "balancer"}, {ID: "a", Discovered: true}, {ID: "b", Discovered: true, Cause: cause.ClosedPort}}
+	if v := Gather(lookup, routes, false).Verdict(); !v.FailoverLost() {
+		t.Errorf("%+v", v)
+	}
+}
+
+func TestAnOutageHasTheRemedyOfItsCause(t *testing.T) {
+	f := Gather(Lookup{ViaHosts: true}, []Address{{ID: "a", Cause: cause.HostCutOff}, {ID: "b", Cause: cause.HostCutOff}}, false)
+	if f.Cause() != cause.HostCutOff || f.Verdict().FailoverLost() {
+		t.Errorf("%+v, because of %s", f.Verdict(), f.Cause())
 	}
 }

@@ -58,6 +58,9 @@ func (l *loss) allowsReturn() bool {
 	return l.served && !cannotContinue
 }
 
+// endedCleanly reports whether the API server, or a shared watch, has ended the stream as a direct one would end.
+func (l *loss) endedCleanly() bool { return l.reason == resumeEnded || l.reason == resumeShared }
+
 // moved reports whether kuberelay has ended a working watch, only to close its connection.
 func (l *loss) moved() bool { return errors.Is(l.err, h2client.ErrMoved) }
 

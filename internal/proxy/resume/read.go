@@ -158,11 +158,10 @@ func (r *reader) passFrames(buf *frameBuffer) (over bool, _ error) {
 	}
 	log := r.log()
 	isLog := log != nil
-	over = !isLog && readErr == io.EOF && (r.client.slow || r.follower.Over(time.Now()))
 	rest, err := r.pass(read, full && buf.pooled != nil)
 	buf.keep(read[len(read)-rest:], full)
-	if isLog && readErr == io.EOF { // only now is it known whether the log has time stamps
-		over = log.Over(time.Now())
+	if readErr == io.EOF { // only now is it known whether a watch has had an ERROR event, or a log has time stamps
+		over = r.follower.Over(time.Now()) || !isLog && r.client.slow
 	}
 	if err == nil && over && rest > 0 {
 		_, err = r.pass(buf.data[:rest], true)

@@ -41,6 +41,32 @@ func TestALossIsCountedOnceAndAsTheClientSawIt(t *testing.T) {
 	}
 }
 
+func TestAWatchThatEndsAsItWouldDirectlyHasNotFailed(t *testing.T) {
+	t.Parallel()
+	const event = `{"type":"ADDED","object":{"metadata":{"resourceVersion":"7"}}}` + "\n"
+	const uri = testdaemon.AllPods + "?watch=1&resourceVersion=5"
+	t.Run("its resource is gone", func(t *testing.T) {
+		t.Parallel()
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle(testdaemon.PodWatches, testdaemon.AnswerWith(http.StatusOK, event), testdaemon.AnswerWith(http.StatusNotFound, "{}"))
+		s.Read(s.Open(uri), event)
+		s.WantResumes("ended impossible")
+	})
+	t.Run("its version is too old", func(t *testing.T) {
+		t.Parallel()
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle(testdaemon.PodWatches, testdaemon.AnswerWith(http.StatusOK, expiredEvent))
+		for range 20 { // the event and the end often arrive in one read
+			if got, err := io.ReadAll(s.Open(uri)); err != nil || string(got) != expiredEvent {
+				t.Fatalf("got %q, %v", got, err)
+			}
+		}
+		if got := s.Resumed(); len(got) > 0 {
+			t.Errorf("counted as %q", got)
+		}
+	})
+}
+
 func TestAStreamThatIsNeverResumedIsCountedWhenItBreaks(t *testing.T) {
 	t.Parallel()
 	const path = "/apis/metrics.k8s.io/v1beta1/pods"

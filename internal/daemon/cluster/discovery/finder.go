@@ -89,6 +89,14 @@ func NewFinder(c FinderCluster, o Options) *Finder {
 // Found returns the servers from the last successful lookup, or from the cache.
 func (d *Finder) Found() ServerList { return d.found.Load() }
 
+// Summary returns the result and the servers of the lookups so far.
+func (d *Finder) Summary() endpoints.Lookup {
+	found := d.found.Load()
+	return endpoints.Lookup{
+		Result: d.result.Load(), Listed: found.Addresses, Unlisted: addressesOf(found.unlisted), PrimaryListed: found.PrimaryListed,
+	}
+}
+
 // Result returns what the lookups have shown so far.
 func (d *Finder) Result() endpoints.Discovery { return d.result.Load() }
 
@@ -198,7 +206,7 @@ func (d *Finder) update(ctx context.Context, e *auth.Endpoint, addresses []strin
 	c := d.cluster
 	before := d.found.Load()
 	next := ServerList{Addresses: addresses, PrimaryListed: before.PrimaryListed}
-	behind := false
+	result := endpoints.Listed
 	same := slices.Equal(addresses, before.Addresses)
 	misconfigured := func(id string) bool { return c.State(id) == health.Misconfigured }
 	// Check an unchanged list again if it has a MISCONFIGURED server: the last check may have timed out.
@@ -207,17 +215,14 @@ func (d *Finder) update(ctx context.Context, e *auth.Endpoint, addresses []strin
 		if Direct(e, e.URL) {
 			server.Lookup = d.options.Lookup
 		}
-		next.PrimaryListed = server.IsListed(ctx, addresses)
-		behind = !next.PrimaryListed && server.Foreign(ctx, addresses, d.result.Load() == endpoints.BehindProxy)
+		result, next.PrimaryListed = server.Compare(ctx, addresses, d.result.Load())
 	}
-	result := endpoints.Listed
-	switch {
-	case behind: // the proxy must not be bypassed
+	switch result {
+	case endpoints.BehindProxy: // the proxy must not be bypassed
 		if d.result.Load() != endpoints.BehindProxy {
-			d.options.Log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it",
+			d.options.Log.Info("the kubeconfig's server is taken for a proxy; requests go to it, and not to the addresses that the cluster lists",
 				zap.Strings("behind", addresses))
 		}
-		result = endpoints.BehindProxy
 		if len(before.Addresses) > 0 {
 			err = d.Adopt(e, ServerList{})
 		}

@@ -2,8 +2,8 @@
 // and finds out which of them still work.
 //
 // The record is a directory beside the installation's CA, with one file for each certificate, so
-// commands that run at the same time need no lock. It contains no key. The daemon reads none of its files:
-// deleting a file revokes nothing.
+// commands that run at the same time need no lock. It contains no key. The daemon reads it only to name the owner
+// of a revoked certificate: deleting a file revokes nothing.
 package issued
 
 import (
@@ -13,14 +13,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/big"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -119,6 +122,21 @@ func Read(dir string) ([]Certificate, error) {
 		return cmp.Or(cmp.Compare(a.Client, b.Client), a.IssuedAt.Compare(b.IssuedAt), cmp.Compare(a.Name, b.Name))
 	})
 	return all, errors.Join(problems...)
+}
+
+// ClientOf returns the client for which the certificate with the given name was issued; "" if it is not on record.
+func ClientOf(dir string, name revocable.Name) string {
+	_, id, _ := name.Credential()
+	hex, _, _ := strings.Cut(id, "@")
+	serial, ok := new(big.Int).SetString(hex, 16)
+	if !ok {
+		return ""
+	}
+	c, err := read(filepath.Join(dir, Directory, serial.Text(16)+".json"))
+	if err != nil || !strings.HasPrefix(c.Name, name.String()) {
+		return ""
+	}
+	return c.Client
 }
 
 func read(path string) (c Certificate, err error) {

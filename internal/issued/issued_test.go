@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -43,6 +44,17 @@ func TestARecordOfVersion1Opens(t *testing.T) {
 	got := strings.Join([]string{c.Name, c.Client, c.CommonName, c.IssuedAt.Format(time.DateOnly), c.ExpiresAt.Format(time.DateOnly)}, " ")
 	if want := "certificate:77719d5bef64b620eb88ca3694a15eef77ef7d0a@8f42ba8c alice alice 2026-12-27 2027-12-27"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestACertificatesClientIsFoundByItsName(t *testing.T) {
+	const name = "certificate:77719d5bef64b620eb88ca3694a15eef77ef7d0a"
+	for name, want := range map[revocable.Name]string{
+		name: "alice", name + "@8f42ba8c": "alice", name + "@00000000": "", "certificate:1f": "", "certificate:../x": "",
+	} {
+		if got := ClientOf("testdata/version1", name); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
 	}
 }
 

@@ -6,28 +6,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# Debian's package starts a service when it is installed, so its programs are
-# only unpacked, below bin.
-if ! command -v prometheus >/dev/null || ! command -v promtool >/dev/null; then
-	tools=$PWD/bin/prometheus
-	if [ ! -x "$tools/usr/bin/promtool" ] && command -v apt-get >/dev/null; then
-		echo "prometheus and promtool are not installed: unpacking Debian's package into bin/prometheus"
-		mkdir -p "$tools"
-		(
-			cd "$tools"
-			if [ "$(id -u)" = 0 ]; then flock "$(command -v apt-get)" apt-get -qq update; fi # as in tools.sh
-			# _apt, as whom root's apt-get downloads, may not write here.
-			apt-get -qq -o APT::Sandbox::User=root download prometheus
-			dpkg-deb -x prometheus_*.deb .
-			rm prometheus_*.deb
-		)
-	fi
-	PATH=$tools/usr/bin:$PATH
-fi
-if ! command -v prometheus >/dev/null || ! command -v promtool >/dev/null; then
-	echo "this needs the programs prometheus and promtool: install the package prometheus, or put them into PATH" >&2
-	exit 1
-fi
+source hack/tools.sh
+provide_prometheus
 
 if [ "${1-}" = rules ]; then
 	promtool check rules deploy/prometheus/kuberelay.rules.yml

@@ -35,7 +35,8 @@ mesh) ## Hosts that gossip are partitioned (root, 15 min).
 hosts) ## Hosts are killed, upgraded and cut off under load (root, 5 min).
 	long -parallel=1 -run=^TestHosts "$@" .
 	;;
-verdicts) ## status, the page and doctor against what a client gets (3 min).
+verdicts) ## status, the page, doctor and the alerts against what a client gets (5 min).
+	provide_prometheus
 	long -parallel=8 "$@" ./verdicts
 	;;
 operator) ## The doctor's advice; earlier releases; key rotation (root, 7 min).

@@ -34,6 +34,31 @@ provide() {
 # provide_for_unit_tests installs the programs without which tests in test/recordings are skipped.
 provide_for_unit_tests() { provide zsh busybox:busybox-static rsync; }
 
+# provide_prometheus puts prometheus and promtool into PATH. Debian's package starts a service when it is
+# installed, so its programs are only unpacked, below bin.
+provide_prometheus() {
+	if ! command -v prometheus >/dev/null || ! command -v promtool >/dev/null; then
+		local tools=$PWD/bin/prometheus
+		if [ ! -x "$tools/usr/bin/promtool" ] && command -v apt-get >/dev/null; then
+			echo "prometheus and promtool are not installed: unpacking Debian's package into bin/prometheus"
+			mkdir -p "$tools"
+			(
+				cd "$tools"
+				if [ "$(id -u)" = 0 ]; then flock "$(command -v apt-get)" apt-get -qq update; fi
+				# _apt, as whom root's apt-get downloads, may not write here.
+				apt-get -qq -o APT::Sandbox::User=root download prometheus
+				dpkg-deb -x prometheus_*.deb .
+				rm prometheus_*.deb
+			)
+		fi
+		PATH=$tools/usr/bin:$PATH
+	fi
+	if ! command -v prometheus >/dev/null || ! command -v promtool >/dev/null; then
+		echo "this needs the programs prometheus and promtool: install the package prometheus, or put them into PATH" >&2
+		return 1
+	fi
+}
+
 # have PROGRAM PACKAGE... succeeds if the program is there, or could be installed.
 have() {
 	command -v "$1" >/dev/null || { apt_install "${@:2}" && command -v "$1" >/dev/null; }

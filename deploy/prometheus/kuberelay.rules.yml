@@ -159,8 +159,12 @@ groups:
       summary: "No host can serve cluster {{ $labels.cluster }}."
       description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable
+  # The second part is for a host that does not say whether failover is lost: one of v0.13.0 or
+  # earlier, or one that cannot tell yet.
   - alert: KuberelayNoRedundancy
     expr: |
+      last_over_time(kuberelay_failover_lost[2m]) == 1
+      or
       (
         last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 1
         or
@@ -170,6 +174,7 @@ groups:
         ) <= 1
       )
       and last_over_time(cluster:kuberelay_upstreams:count[2m]) > 1
+      unless last_over_time(kuberelay_failover_lost[2m])
     for: 10m
     labels: {severity: warning}
     annotations:
@@ -177,7 +182,9 @@ groups:
       description: For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy
   - alert: KuberelayUpstreamDown
-    expr: last_over_time(kuberelay_upstream_state{state="DOWN"}[2m]) == 1
+    expr: |
+      last_over_time(kuberelay_upstream_state{state="DOWN"}[2m]) == 1
+      unless ignoring (state) last_over_time(kuberelay_upstream_private[2m]) == 1
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -261,13 +268,14 @@ groups:
       )
       or 0 * job_cluster:kuberelay_requests_failed:ratio_rate2m
   # The ratio among the other requests, so that a client that keeps retrying hides no other failures.
+  # Isolated errors, as of an aggregated API, are left out too.
   - record: job_cluster:kuberelay_requests_failed_paging:ratio_rate2m
     expr: |
       (
-        sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome=~"failed.*"}[2m10s]))
+        sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome=~"failed.*"}[2m10s]) or -rate(kuberelay_isolated_errors_total[2m10s]))
         - job_cluster:kuberelay_requests_not_paging:rate2m
       ) / clamp_min(
-        (sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome!="refused"}[2m10s])) > 0)
+        (sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome!="refused"}[2m10s]) or -rate(kuberelay_isolated_errors_total[2m10s])) > 0)
         - job_cluster:kuberelay_requests_not_paging:rate2m,
         0.001
       )
@@ -280,12 +288,15 @@ groups:
         (
           min_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[4m]) > 0.05
           and last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[3m] offset 4m) > 0.05
-          and sum by (job, cluster) (increase(kuberelay_request_outcomes_total{outcome=~"failed.*"}[10m])) > 2.5
+          and sum by (job, cluster) (increase(kuberelay_request_outcomes_total{outcome=~"failed.*"}[10m]) or -increase(kuberelay_isolated_errors_total[10m])) > 2.5
           and on (job, cluster) kuberelay_request_outcomes_total{outcome=~"failed.*"} > kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m
           unless (
-            job_cluster:kuberelay_requests_not_paging:rate2m > 0
-            and sum by (job, cluster) (kuberelay_request_outcomes_total{outcome=~"failed.*"} - kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m > 0)
-            <= sum by (job, cluster) (kuberelay_unshared_credential_failures_total - kuberelay_unshared_credential_failures_total offset 1m > 0)
+            sum by (job, cluster) (kuberelay_request_outcomes_total{outcome=~"failed.*"} - kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m > 0)
+            <= sum by (job, cluster) (
+              kuberelay_unshared_credential_failures_total - kuberelay_unshared_credential_failures_total offset 1m > 0
+              and on (job, cluster) job_cluster:kuberelay_requests_not_paging:rate2m > 0
+              or kuberelay_isolated_errors_total - kuberelay_isolated_errors_total offset 1m > 0
+            )
           )
         )
         or ALERTS{alertname="KuberelayErrorRatioHigh", alertstate="firing"}
@@ -297,6 +308,14 @@ groups:
       summary: "Requests for cluster {{ $labels.cluster }} fail."
       description: "{{ $value | humanizePercentage }} of them fail, or are throttled by the cluster. That began at least 4 minutes ago."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh
+  - alert: KuberelayAggregatedAPIFailing
+    expr: sum by (job, cluster) (rate(kuberelay_isolated_errors_total{kind="aggregated_api"}[5m])) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "An aggregated API of cluster {{ $labels.cluster }} fails."
+      description: "For 10 minutes, requests for an API such as metrics.k8s.io have failed. The API servers serve the others. kubectl get apiservices shows which."
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayaggregatedapifailing
   - alert: KuberelayRetryBudgetExhausted
     expr: increase(kuberelay_retry_budget_exhausted_total[5m]) > 0
     for: 5m
@@ -395,17 +414,21 @@ groups:
       summary: "A {{ $labels.kind }} certificate has expired, or will within a minute."
       description: "New connections that depend on it fail. Hosts:{{ range query `count by (instance) (last_over_time(kuberelay_certificate_expiry_timestamp_seconds{kind=~\"listener|client-ca\"}[2m]) - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired
-  # As for credentials: a certificate that was replaced within a week is being renewed by
-  # something, and the alert waits until that renewal is overdue.
+  # The second part is for hosts of v0.13.0 or earlier, which do not say when a certificate is due.
+  # As for credentials, it waits longer for one that was replaced within a week.
   - alert: KuberelayCertificateExpiresSoon
     expr: |
+      last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time()
+      and last_over_time(kuberelay_certificate_due_timestamp_seconds[2m]) < time()
+      or
       (
         last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time() < 30 * 24 * 3600
         unless
         changes(kuberelay_certificate_expiry_timestamp_seconds[7d]) > 0
+        or
+        last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time() < max_over_time((kuberelay_certificate_expiry_timestamp_seconds - time())[1d:]) / 6
       )
-      or
-      last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time() < max_over_time((kuberelay_certificate_expiry_timestamp_seconds - time())[1d:]) / 6
+      unless last_over_time(kuberelay_certificate_due_timestamp_seconds[2m])
     labels: {severity: warning}
     annotations:
       summary: The {{ $labels.kind }} certificate {{ with $labels.name }}of {{ . }} {{ end }}on {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.

@@ -1675,3 +1675,87 @@ tests:
         summary: "A listener certificate has expired, or will within a minute."
         description: "New connections that depend on it fail. Hosts: bastion-1:9801 bastion-2:9801."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired"
+- name: a managed cluster lists a private address
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="lb:443", state="READY"}', values: '1x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="lb:443", state="DOWN"}', values: '0x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.1:443", state="READY"}', values: '0x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.1:443", state="DOWN"}', values: '1x30'}
+  - {series: 'kuberelay_upstream_private{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.1:443"}', values: '1x30'}
+  - {series: 'kuberelay_failover_lost{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '0x30'}
+  promql_expr_test:
+  - eval_time: 20m
+    expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(NoRedundancy|UpstreamDown)"})
+    exp_samples: []
+- name: a load balancer has one server left
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="lb:443", state="READY"}', values: '1x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="lb:443", state="DOWN"}', values: '0x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.1:443", state="READY"}', values: '1x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.1:443", state="DOWN"}', values: '0x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.2:443", state="READY"}', values: '0x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.2:443", state="DOWN"}', values: '1x30'}
+  - {series: 'kuberelay_upstream_private{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.2:443"}', values: '0x30'}
+  - {series: 'kuberelay_failover_lost{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '1x30'}
+  promql_expr_test:
+  - eval_time: 9m
+    expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(NoRedundancy|UpstreamDown)"})
+    exp_samples: [{labels: '{alertname="KuberelayUpstreamDown"}', value: 1}]
+  - eval_time: 11m
+    expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(NoRedundancy|UpstreamDown)"})
+    exp_samples: [{labels: '{alertname="KuberelayNoRedundancy"}', value: 1}, {labels: '{alertname="KuberelayUpstreamDown"}', value: 1}]
+- name: a certificate is due after ten minutes, with a day left
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="listener", name="team"}', values: '87000x30'}
+  - {series: 'kuberelay_certificate_due_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="listener", name="team"}', values: '600x30'}
+  promql_expr_test:
+  - eval_time: 9m
+    expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(CertificateExpiresSoon)"})
+    exp_samples: []
+  - eval_time: 11m
+    expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(CertificateExpiresSoon)"})
+    exp_samples: [{labels: '{alertname="KuberelayCertificateExpiresSoon"}', value: 1}]
+- name: half of the requests are for a broken metrics-server
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0+60x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0+60x30'}
+  - {series: 'kuberelay_isolated_errors_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", kind="aggregated_api"}', values: '0+60x30'}
+  promql_expr_test:
+  - eval_time: 9m
+    expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(ErrorRatioHigh|AggregatedAPIFailing)"})
+    exp_samples: []
+  alert_rule_test:
+  - {eval_time: 20m, alertname: KuberelayErrorRatioHigh, exp_alerts: []}
+  - {eval_time: 9m, alertname: KuberelayAggregatedAPIFailing, exp_alerts: []}
+  - eval_time: 20m
+    alertname: KuberelayAggregatedAPIFailing
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "prod", severity: "warning"}
+      exp_annotations:
+        summary: "An aggregated API of cluster prod fails."
+        description: "For 10 minutes, requests for an API such as metrics.k8s.io have failed. The API servers serve the others. kubectl get apiservices shows which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayaggregatedapifailing"
+- name: a broken metrics-server hides no other failures
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0+50x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0+1010x30'}
+  - {series: 'kuberelay_isolated_errors_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", kind="aggregated_api"}', values: '0+1000x30'}
+  promql_expr_test:
+  - eval_time: 20m
+    expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(ErrorRatioHigh|AggregatedAPIFailing)"})
+    exp_samples: [{labels: '{alertname="KuberelayAggregatedAPIFailing"}', value: 1}, {labels: '{alertname="KuberelayErrorRatioHigh"}', value: 1}]
+- name: a client repeats an invalid apply
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0x30'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0+60x30'}
+  - {series: 'kuberelay_isolated_errors_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", kind="invalid_request"}', values: '0+60x30'}
+  promql_expr_test:
+  - eval_time: 20m
+    expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(ErrorRatioHigh|AggregatedAPIFailing)"})
+    exp_samples: []

@@ -10,8 +10,8 @@ import (
 
 // verdict is what a reader takes from a tool's output.
 type verdict struct {
-	served, failover bool
-	output           string
+	served, failover, lost bool
+	output                 string
 }
 
 // status reads the exit code, and the line below the table of upstreams. An error about the next start is the only
@@ -25,6 +25,7 @@ func (w *world) status(program string) (verdict, error) {
 	return verdict{
 		served:   code == 0 || aboutNextStart,
 		failover: strings.Contains(out, " has failover between "),
+		lost:     strings.Contains(out, " has lost failover"),
 		output:   "status:\n" + out,
 	}, nil
 }
@@ -43,7 +44,10 @@ func (w *world) headline(string) (verdict, error) {
 	if served && !strings.HasSuffix(text, " failover") {
 		return verdict{}, fmt.Errorf("the headline says nothing about failover: %s", text)
 	}
-	return verdict{served: served, failover: strings.HasSuffix(text, "with failover"), output: "the headline: " + text}, err
+	return verdict{
+		served: served, failover: strings.HasSuffix(text, "with failover"), lost: strings.HasSuffix(text, "lost failover"),
+		output: "the headline: " + text,
+	}, err
 }
 
 // doctor reads the findings. It has a line about failover only if some upstream is usable, and clients are then
@@ -69,6 +73,7 @@ func (w *world) doctor(program string) (verdict, error) {
 		case f.Verdict != "failed" && f.Check == "failover":
 			v.served = true
 			v.failover = strings.Contains(f.Text, "failover between ")
+			v.lost = f.Verdict == "warning" && !v.failover
 		}
 	}
 	v.served = v.served && !refused

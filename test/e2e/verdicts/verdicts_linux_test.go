@@ -34,9 +34,13 @@ func TestToolsSayWhatClientsGet(t *testing.T) {
 				t.Parallel()
 				w := start(t, l, program, s)
 				w.awaitTools(program, s, w.status, w.headline, w.doctor)
+				if longRun {
+					w.awaitAlerts(s)
+				}
 				if s.served {
+					w.awaitLoss(s)
 					w.killUpstreamInUse()
-					w.awaitRequest(s.failover)
+					w.awaitRequest(s.failover || s.hiddenFailover)
 				}
 			})
 		}
@@ -85,6 +89,26 @@ func (w *world) awaitTools(program string, s situation, tools ...func(program st
 	}
 }
 
+// awaitLoss waits until the tools agree on whether failover is lost, and status --strict fails if so.
+func (w *world) awaitLoss(s situation) {
+	w.t.Helper()
+	for _, tool := range []func(string) (verdict, error){w.status, w.headline, w.doctor} {
+		patiently.UntilNil(w.t, "a true verdict on the loss", func() error {
+			got, err := tool(w.program)
+			if err == nil && got.lost != s.lost {
+				return fmt.Errorf("lost: %t, according to %s", got.lost, got.output)
+			}
+			return err
+		})
+	}
+	patiently.UntilNil(w.t, "a true exit code", func() error {
+		if out, code := w.run(w.program, "status", "--strict", "--admin="+w.front.admin); s.lost && code != 3 || s.healthy && code != 0 {
+			return fmt.Errorf("status --strict exits with %d: %s", code, out)
+		}
+		return nil
+	})
+}
+
 // awaitRequest repeats the client's request until it works or fails.
 func (w *world) awaitRequest(works bool) {
 	w.t.Helper()
@@ -112,13 +136,19 @@ func releasedProgram(t *testing.T) string {
 	if given := os.Getenv("KUBERELAY_E2E_JOIN_RELEASE"); given != "" {
 		return given
 	}
+	return filepath.Join(buildRelease(t, "v0.12.0"), "kuberelay")
+}
+
+// buildRelease returns a directory with a release's source, and its program "kuberelay".
+func buildRelease(t *testing.T, version string) string {
+	t.Helper()
 	source := t.TempDir()
-	must(t, lab.ExtractRelease(t.Context(), "v0.12.0", source))
+	must(t, lab.ExtractRelease(t.Context(), version, source))
 	build := exec.CommandContext(t.Context(), "go", "-C", source, "build", "-buildvcs=false", "-pgo=off", "./cmd/kuberelay")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build v0.12.0: %v\n%s", err, out)
+		t.Fatalf("build %s: %v\n%s", version, err, out)
 	}
-	return filepath.Join(source, "kuberelay")
+	return source
 }
 
 func must(t *testing.T, err error) {

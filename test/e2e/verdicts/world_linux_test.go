@@ -45,8 +45,9 @@ type world struct {
 	layout  layout
 	program string
 	dir     string
-	user    string            // of a proxy's kubeconfig
-	servers []*fakeapi.Server // the first is the kubeconfig's
+	user    string // of a proxy's kubeconfig
+	server  string // the URL in the cluster's kubeconfig
+	servers []*fakeapi.Server
 	hosts   []*daemon
 	front   *daemon // what the client calls
 	client  *http.Client
@@ -74,7 +75,9 @@ func start(t *testing.T, l layout, program string, s situation) *world {
 	w := &world{t: t, layout: l, program: program, dir: dir, user: "{token: " + probesToken + "}"}
 	first := fakeapi.New(t, fakeapi.Options{})
 	w.servers = []*fakeapi.Server{first, fakeapi.New(t, fakeapi.Options{CA: first.CA})}
-	w.eachServer(w.prepareServer)
+	w.server = first.URL
+	w.eachServer(prepareServer)
+	w.list(first.Addr, w.servers[1].Addr)
 	w.write("ca.crt", string(first.CAPEM))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(first.CAPEM)
@@ -85,17 +88,15 @@ func start(t *testing.T, l layout, program string, s situation) *world {
 	w.startDaemons()
 	w.awaitRequest(true)
 	if s.happen != nil {
-		w.awaitTools(program, situation{served: true, failover: true}, w.status)
+		w.awaitTools(program, situation{served: true, failover: !s.oneAddress}, w.status)
 		s.happen(w)
 	}
 	w.awaitRequest(s.served)
 	return w
 }
 
-// prepareServer makes a server list the last two, and respond to the client and to doctor.
-func (w *world) prepareServer(s *fakeapi.Server) {
-	listed := w.servers[len(w.servers)-2:]
-	s.SetEndpoints(listed[0].Addr, listed[1].Addr)
+// prepareServer makes a server respond to the client and to doctor.
+func prepareServer(s *fakeapi.Server) {
 	s.Handle(pods, fakeapi.Text(http.StatusOK, s.Addr))
 	s.Handle("/apis/authentication.k8s.io/v1/selfsubjectreviews", fakeapi.WhoAmI("kuberelay"))
 	s.Handle("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", fakeapi.Text(http.StatusCreated, `{"status":{"allowed":true}}`))
@@ -107,10 +108,9 @@ func (w *world) eachServer(do func(*fakeapi.Server)) {
 	}
 }
 
-// addLoadBalancer makes the kubeconfig's server an address that the cluster does not list.
-func (w *world) addLoadBalancer() {
-	w.servers = append(w.servers, fakeapi.New(w.t, fakeapi.Options{CA: w.servers[0].CA}))
-	w.eachServer(w.prepareServer)
+// list sets the addresses that the cluster lists.
+func (w *world) list(addresses ...string) {
+	w.eachServer(func(s *fakeapi.Server) { s.SetEndpoints(addresses...) })
 }
 
 // accept makes the servers refuse all other tokens. As in Kubernetes, a health check needs none.
@@ -128,7 +128,7 @@ func (w *world) accept(token string) {
 }
 
 func (w *world) startDaemons() {
-	server := w.servers[0].URL
+	server := w.server
 	switch w.layout {
 	case serve:
 		w.front = w.startHost()
@@ -187,7 +187,7 @@ func (w *world) writeHostFiles() {
 	w.write("tls.key", string(key))
 	w.write("gossip.key", base64.StdEncoding.EncodeToString(gossipKey[:]))
 	w.write("token", clientsToken)
-	w.kubeconfig("probes", w.servers[0].URL, "{token: "+probesToken+"}")
+	w.kubeconfig("probes", w.server, "{token: "+probesToken+"}")
 }
 
 func (w *world) kubeconfig(name, server, user string) string {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
@@ -104,7 +103,7 @@ func controlSocketOf(path string) (string, error) {
 			Address       string `yaml:"address"`
 		} `yaml:"admin"`
 	}
-	if err := yaml.Unmarshal(data, &file); err != nil {
+	if err := strictyaml.Unmarshal(data, &file); err != nil {
 		return "", fmt.Errorf("--config: %s: %w\nTo reach the running kuberelay without that file, pass --control-socket. "+
 			"To find the mistake, run kuberelay check%s", path, err, configFlag(path))
 	}

@@ -8,11 +8,10 @@ import (
 	"maps"
 	"reflect"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -67,11 +66,11 @@ func (c *Configuration) SectionHashes() map[string]string {
 }
 
 // textHashes hashes each section of a configuration file before the host's values and the defaults are
-// filled in. The hashes therefore do not depend on the host, the release or comments. They are short
+// filled in. The hashes therefore do not depend on the host, the release, comments or aliases. They are short
 // because all of them must fit into one gossip fact.
 func textHashes(text []byte) map[string]string {
 	var sections map[string]any
-	_ = yaml.Unmarshal(textfile.Clean(text), &sections) // the strict decoder has accepted the text
+	_ = strictyaml.Unmarshal(textfile.Clean(text), &sections) // the strict decoder has accepted the text
 	all := make(map[string]string)
 	for field := range reflect.TypeFor[Configuration]().Fields() {
 		if name := field.Tag.Get("yaml"); name != "-" {

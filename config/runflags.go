@@ -1,15 +1,12 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/audit"
@@ -154,9 +151,6 @@ func (f RunFlags) Warnings(c *Configuration) (warnings []string) {
 	return warnings
 }
 
-// listStart matches the start of a YAML document whose top level is a list, up to the list's first character.
-var listStart = regexp.MustCompile(`\A(?:\s|#.*\n|---\s)*(?:-\s|\[)`)
-
 // readRules reads a file with one policy, whose name is optional, or with only its list of rules.
 func readRules(path string) ([]policy.Rule, error) {
 	f, err := os.Open(path)
@@ -171,14 +165,8 @@ func readRules(path string) ([]policy.Rule, error) {
 	if len(data) <= strictyaml.MaxSize {
 		data = textfile.Clean(data)
 	}
-	addedLines := 0
-	if start := listStart.Find(data); start != nil {
-		data = slices.Concat([]byte("rules:\n"), bytes.ReplaceAll(start, []byte("---"), nil), data[len(start):])
-		data = bytes.ReplaceAll(data, []byte("\n"), []byte("\n "))
-		addedLines = 1
-	}
 	var read policy.Config
-	document, err := strictyaml.Decode(data, &read)
+	document, err := strictyaml.DecodeWithList(data, &read, "rules")
 	var found problems
 	if !errors.As(err, (*strictyaml.Problems)(&found)) {
 		read.Name = cmp.Or(read.Name, RunName)
@@ -190,7 +178,6 @@ func readRules(path string) ([]policy.Rule, error) {
 	}
 	for _, problem := range found {
 		problem.File = "--rules=" + path
-		problem.Line = max(problem.Line-addedLines, 0)
 	}
 	return read.Rules, found.orNil()
 }

@@ -110,11 +110,12 @@ func TestRulesFiles(t *testing.T) {
 		"---\nrules:\n- " + good:                         "",
 		"# for agents\n---\n- " + good:                   "",
 		"\ufeff# saved on Windows\r\n- " + good + "\r\n": "",
+		"- &a " + good + "\n- *a\n---\n":                 "",
 		"[" + good + "]":                                 "",
 		"rules:\n- " + good + "\n- " + bad:               `:3: rules[1].verbs[0]: unknown verb "gte"`,
 		"- " + good + "\n- " + bad:                       `:2: rules[1].verbs[0]: unknown verb "gte"`,
 		"- {verbs: [get], resource: [pods]}":             ":1: rules[0].resource",
-		"[]":                                             ": rules: is empty",
+		"[]":                                             ":1: rules: is empty",
 		"":                                               ":1: is empty",
 	} {
 		write(t, file, text)

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -91,9 +89,9 @@ func filesOf(file string) (written, secrets []string) {
 		}
 	}
 	data, _ := strictyaml.ReadFile(file) // the command reports what is wrong
-	_ = yaml.Unmarshal(data, &c)
+	_ = strictyaml.Unmarshal(data, &c)
 	if host, err := config.ReadHost(c.HostFile, file); c.HostFile != "" && err == nil {
-		_ = yaml.Unmarshal(host.Expand(data), &c)
+		_ = strictyaml.Unmarshal(host.Expand(data), &c)
 	}
 	secrets = c.Gossip.SecretKeyFiles
 	for _, cluster := range c.Clusters {

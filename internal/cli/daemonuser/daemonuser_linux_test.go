@@ -173,3 +173,13 @@ func TestNeedsRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestTheFilesAreFoundBehindAnEmptyDocument(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(file, []byte("---\n---\nstateFile: /state.json\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if written, _ := filesOf(file); len(written) != 1 || written[0] != "/state.json" {
+		t.Errorf("the daemon writes %q, want the state file", written)
+	}
+}

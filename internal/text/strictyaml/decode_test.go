@@ -100,10 +100,23 @@ func TestProblems(t *testing.T) {
 		{"a time before all others", "until: 0000-01-01T00:00:00+01:00", "line 1: until: want a time such as 2027-01-01T00:00:00Z, found the date 0000-01-01T00:00:00+01:00"},
 		{"what a type refuses", "mode: 0999", "line 1: mode: want a mode in octal"},
 		{"fields for what a type reads", "mode: {}", "line 1: mode: want a string, found fields (name: value)"},
-		{"an anchor", "title: &a x", "line 1: title: anchors (&name) are not supported: write the value out where it is needed"},
-		{"an alias", "tags: &a [x]\nchef: *a", "line 1: tags: anchors (&name) are not supported: write the value out where it is needed\nline 2: chef: aliases (*name) are not supported: write the value out"},
-		{"an alias of nothing", "title: a\ntags: *b", "line 2: aliases (*name) are not supported: write the value out"},
-		{"a merge", "chef: {<<: {name: x}}", "line 1: chef: merging (<<) is not supported: write the fields out"},
+		{"an alias of another type", "tags: &a [x]\nchef: *a", "line 2: chef: want fields (name: value), found a list"},
+		{"an alias of nothing", "title: a\ntags: *b", "line 2: the alias (*name) has no anchor (&name) before it"},
+		{"an alias that a comment names", "# *b\ntitle: &bc a\ntoken: *bc\ntags: *b", "line 4: the alias (*name) has no anchor"},
+		{"an alias of no value", "title: &a\ntoken: *a", "line 1: title: has no value: set one, or remove the field\nline 2: token: has no value"},
+		{"an alias of a tag", "title: &a !!str x\ntoken: *a", "line 1: title: tags (!name) are not supported: write the value alone\nline 2: token: tags"},
+		{"an alias in its anchor", "dishes: &a\n- more: *a", "line 2: the alias *a is inside its own anchor, which begins in line 1"},
+		{"a mapping that merges itself", "chef: &a\n  <<: *a", "line 2: the alias *a is inside its own anchor"},
+		{"a merged field that is unknown", "dishes: [&a {name: x,\n  hot: true}]\nchef: {<<: *a}", "line 2: chef.hot: unknown field"},
+		{"a merged field without a value", "chef:\n  <<: {name: }", "line 2: chef.name: has no value"},
+		{"no value in place of a merged one", "chef:\n  <<: {name: x}\n  name:", "line 3: chef.name: has no value"},
+		{"a merged field twice", "chef:\n  <<: {name: x,\n    name: y}", "line 3: chef.name: is a duplicate: see line 2"},
+		{"a merge of nothing", "chef:\n  <<:", "line 2: << merges only fields (name: value), found nothing"},
+		{"a merge of a string", "token: &a x\nchef: {<<: [*a]}", "line 2: << merges only fields (name: value), found a string:"},
+		{"a merge of a tag", "chef: {<<: !x {name: x}}", "line 1: tags (!name) are not supported"},
+		{"a merge of a list with a tag", "chef: {<<: !x [{name: x}]}", "line 1: tags (!name) are not supported"},
+		{"two merges", "chef:\n  <<: {name: x}\n  <<: {name: y}", "line 3: << is a duplicate of line 2: merge several anchors with <<: [*first, *second]"},
+		{"a merge key in quotes", `chef: {"<<": {name: x}}`, `line 1: chef["<<"]: unknown field`},
 		{"a tag", "title: !!str 5", "line 1: title: tags (!name) are not supported: write the value alone"},
 		{"a key that is not a word", "? [a]\n: b", "line 1: want the name of a field, found a list"},
 		{"an empty key", `"": x`, `line 1: [""]: unknown field`},
@@ -113,6 +126,9 @@ func TestProblems(t *testing.T) {
 		{"nothing", "", "line 1: is empty"},
 		{"a comment", "# nothing\n", "line 1: is empty"},
 		{"a second document", "title: a\n---\ntitle: b", "line 2: a second document begins here: only one is allowed"},
+		{"only empty documents", "---\n# nothing\n---\n", "line 1: is empty"},
+		{"a second document after an empty one", "title: a\n---\n---\ntitle: b", "line 3: a second document begins here"},
+		{"a field that is indented after an empty document", "---\n---\ndishes:\n- name: a\n chef: {}", "line 5: is not valid YAML: did not find expected key"},
 		{"a broken second document", "title: a\n---\n[", "line 3: is not valid YAML: did not find expected node content"},
 		{"a tab", "chef:\n\tname: x", "line 2: is not valid YAML: found character that cannot start any token: the line is indented with a tab, but YAML requires spaces"},
 		{"a field that begins nowhere", "title: a\n}", "line 2: is not valid YAML: did not find expected key"},
@@ -182,17 +198,6 @@ func TestBounds(t *testing.T) {
 				t.Errorf("Decode() = %.200v, want %q in it", err, tc.want)
 			}
 		})
-	}
-}
-
-func TestAliasesDoNotGrow(t *testing.T) {
-	bomb := "title: a\nenv:\n  a: &a [x,x,x,x,x,x,x,x,x,x]\n"
-	for c := 'b'; c <= 'z'; c++ {
-		bomb += fmt.Sprintf("  %c: &%c [%s]\n", c, c, strings.Repeat(fmt.Sprintf("*%c,", c-1), 10))
-	}
-	var problems strictyaml.Problems
-	if _, err := strictyaml.Decode([]byte(bomb), &menu{}); !errors.As(err, &problems) || len(problems) != 26 {
-		t.Errorf("Decode() = %.300v, want a problem for each of 26 lists", err)
 	}
 }
 

@@ -1,7 +1,8 @@
 // Package strictyaml decodes YAML into Go structs and refuses everything that is
 // unknown or ambiguous: unknown or repeated fields, values of the wrong type,
-// nulls, durations without a unit, aliases. It reports all problems at once,
-// each with its line and the path of its field.
+// nulls, durations without a unit, tags. It reports all problems at once,
+// each with its line and the path of its field. Aliases and merge keys mean the same
+// as their values written out.
 //
 // A struct field has the name in its yaml tag; one without a tag, or with the
 // tag "-", cannot be set in a document. Fields that are not in the document

@@ -184,8 +184,6 @@ func describe(n *yaml.Node, secret bool) string {
 		return "fields (name: value)"
 	case yaml.SequenceNode:
 		return "a list"
-	case yaml.AliasNode:
-		return "an alias"
 	}
 	switch n.Tag {
 	case nullTag:

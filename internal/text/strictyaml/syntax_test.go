@@ -16,7 +16,7 @@ func TestASyntaxErrorNamesItsOwnLine(t *testing.T) {
 		"[a}":        "',' or ']'",
 		"[,]":        "node content",
 	} {
-		_, p := parse([]byte("a: 1\nb: 2\nc: " + value + "\nd: 4\n"))
+		_, _, p := parse([]byte("a: 1\nb: 2\nc: " + value + "\nd: 4\n"))
 		if p == nil || p.Line != 3 || !strings.Contains(p.Err.Error(), want) {
 			t.Errorf("%s: %v, want line 3 and %q", value, p, want)
 		}

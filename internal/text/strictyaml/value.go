@@ -49,8 +49,8 @@ var (
 
 // value decodes n into v, which is settable.
 func (d *decoder) value(n *yaml.Node, v reflect.Value, p valueContext) {
-	if err := checkSupported(n); err != nil {
-		d.fail(n, err)
+	if hasTag(n) {
+		d.fail(n, errTag)
 		return
 	}
 	if p.depth > maxDepth {
@@ -89,21 +89,10 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, p valueContext) {
 	}
 }
 
-var errAlias = errors.New("aliases (*name) are not supported: write the value out")
+// Tags are refused because they change what a value means.
+var errTag = errors.New("tags (!name) are not supported: write the value alone")
 
-// checkSupported refuses YAML features that a configuration does not need. Aliases can
-// make a small document huge; tags change what a value means.
-func checkSupported(n *yaml.Node) error {
-	switch {
-	case n.Kind == yaml.AliasNode:
-		return errAlias
-	case n.Anchor != "":
-		return errors.New("anchors (&name) are not supported: write the value out where it is needed")
-	case n.Style&yaml.TaggedStyle != 0:
-		return errors.New("tags (!name) are not supported: write the value alone")
-	}
-	return nil
-}
+func hasTag(n *yaml.Node) bool { return n.Style&yaml.TaggedStyle != 0 }
 
 func (d *decoder) structure(n *yaml.Node, v reflect.Value, p valueContext) {
 	known := d.types[v.Type()]
@@ -140,14 +129,11 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, p valueContext) {
 // the problem otherwise.
 func (d *decoder) key(n *yaml.Node, i int, seen *keys) bool {
 	key := n.Content[i]
-	err := checkSupported(key)
 	switch {
-	case err != nil:
-		d.fail(key, err)
+	case hasTag(key):
+		d.fail(key, errTag)
 	case key.Kind != yaml.ScalarNode:
 		d.fail(key, errors.New("want the name of a field, found "+describe(key, false)))
-	case key.Tag == mergeTag:
-		d.fail(key, errors.New("merging (<<) is not supported: write the fields out"))
 	default:
 		first := seen.add(n, i)
 		if first == nil {

@@ -1,35 +1,37 @@
 package setup
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// document is a YAML file that is edited without losing its comments.
+// document is a YAML file that is edited without losing its comments. While it is edited, its aliases are
+// written out, so a change to one node changes no other.
 type document struct {
 	text []byte
-	tree yaml.Node
+	tree *yaml.Node
 	root node
+
+	aliases   map[node]string // for each value that was an alias, the name of its anchor
+	inherited map[node]bool   // the keys that a merge key has provided
 }
 
-// parseDocument parses a text that holds one document.
-func parseDocument(text []byte) (*document, error) {
-	d := &document{text: textfile.Clean(text)}
-	if err := yaml.Unmarshal(d.text, &d.tree); err != nil {
+// parseDocument parses a text that holds one document besides empty ones.
+func parseDocument(text []byte) (_ *document, err error) {
+	d := &document{text: textfile.Clean(text), aliases: map[node]string{}, inherited: map[node]bool{}}
+	if d.tree, err = strictyaml.Parse(d.text); err != nil {
 		return nil, err
-	}
-	if len(d.tree.Content) == 0 {
-		return nil, errors.New("the file is empty")
 	}
 	d.root = node{d.tree.Content[0]}
 	lines := strings.Split(string(d.text), "\n")
 	d.rescueComments(lines)
 	d.root.walk(func(n node) { n.quotePlaceholder(lines) })
+	d.expandAliases(d.root)
 	return d, nil
 }
 
@@ -105,11 +107,11 @@ func (n node) add(value string) { n.addNode(literal(value)) }
 
 func (n node) addNode(value node) { n.Content = append(n.Content, value.Node) }
 
-// clone returns a deep copy. It drops comments, because they describe the original.
+// clone returns a deep copy. It drops comments, because they describe the original, and also anchors and merge keys.
 func (n node) clone() node {
 	c := &yaml.Node{Kind: n.Kind, Style: n.Style, Tag: n.Tag, Value: n.Value}
-	for i := range n.Content {
-		c.Content = append(c.Content, n.item(i).clone().Node)
+	for _, child := range n.withoutMergeKey() {
+		c.Content = append(c.Content, node{child}.clone().Node)
 	}
 	return node{c}
 }

@@ -9,20 +9,23 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // Package yaml does not write every document as it has read it. This file works around that.
 
 // encode returns the document's text, after it has checked that the text has the document's values.
 func (d *document) encode() ([]byte, error) {
-	d.root.walk(node.fixFlowStyle)
+	written := d.withAliases()
+	written.root.walk(node.fixFlowStyle)
 	for _, simplify := range []func(node){func(node) {}, node.quoteLines, node.useBlockStyle} {
-		d.root.walk(simplify)
-		text, err := d.format()
+		written.root.walk(simplify)
+		text, err := written.format()
 		if err != nil {
 			return nil, err
 		}
-		if d.hasValuesOf(text) {
+		if written.hasValuesOf(text) {
 			return d.withAllComments(text), nil
 		}
 	}
@@ -35,7 +38,7 @@ func (d *document) format() ([]byte, error) {
 	e := yaml.NewEncoder(&plain)
 	e.SetIndent(2)
 	e.CompactSeqIndent()
-	if err := e.Encode(&d.tree); err != nil {
+	if err := e.Encode(d.tree); err != nil {
 		return nil, err
 	}
 	for line := range strings.Lines(plain.String()) {
@@ -50,7 +53,7 @@ func (d *document) format() ([]byte, error) {
 
 func (d *document) hasValuesOf(text []byte) bool {
 	var other yaml.Node
-	return yaml.Unmarshal(text, &other) == nil && sameValue(&d.tree, &other)
+	return yaml.Unmarshal(text, &other) == nil && sameValue(d.tree, &other)
 }
 
 func sameValue(a, b *yaml.Node) bool {
@@ -100,7 +103,7 @@ func (n node) fixFlowStyle() {
 
 // comments returns the lines of all comments that the document's nodes have.
 func (d *document) comments() (lines []string) {
-	node{&d.tree}.walk(func(n node) {
+	node{d.tree}.walk(func(n node) {
 		for line := range strings.Lines(joinComments(n.HeadComment, n.LineComment, n.FootComment)) {
 			lines = append(lines, strings.TrimSpace(line))
 		}
@@ -154,12 +157,15 @@ func commentsIn(lines []string) []string {
 		}
 		text.WriteByte('\n')
 	}
-	var tree yaml.Node
-	if len(hashes) == 0 || yaml.Unmarshal(text.Bytes(), &tree) != nil { // the numbers can make a key too long
+	if len(hashes) == 0 {
+		return nil
+	}
+	tree, err := strictyaml.Parse(text.Bytes())
+	if err != nil { // the numbers can make a key too long
 		return nil
 	}
 	inValue := map[string]bool{}
-	node{&tree}.walk(func(n node) {
+	node{tree}.walk(func(n node) {
 		for _, numbered := range numberedHash.FindAllString(n.Value, -1) {
 			inValue[numbered] = true
 		}

@@ -49,7 +49,13 @@ gossip:
 `
 
 func TestADocumentKeepsItsValuesAndACommentAtAnyPlace(t *testing.T) {
-	lines := strings.Split(manyStyles, "\n")
+	keepsValuesAndComments(t, manyStyles)
+	keepsValuesAndComments(t, manyAliases)
+}
+
+func keepsValuesAndComments(t *testing.T, file string) {
+	t.Helper()
+	lines := strings.Split(file, "\n")
 	for i, line := range lines {
 		for _, commented := range []string{line + " # note", "# note\n" + line, "  # note\n\n" + line} {
 			text := []byte(strings.Join(slices.Replace(slices.Clone(lines), i, i+1, commented), "\n"))

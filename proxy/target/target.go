@@ -137,12 +137,24 @@ func splitPath(path string, buf *[maxParts]string) []string {
 }
 
 // LongRunning reports whether the response may stream without a time limit. That applies to
-// watches, logs, profiles, and everything that reaches into a pod or a node.
+// watches, logs, profiles, everything that reaches into a pod or a node, and OpenShift's binary builds and
+// image imports.
 //
 // Source: k8s.io/apiserver, pkg/server/filters/longrunning.go, with the verbs and subresources of
 // Kubernetes' pkg/controlplane/apiserver/config.go.
 func (t Target) LongRunning() bool {
-	return t.Verb == "watch" || t.Profile || t.ReachesBeyond()
+	return t.Verb == "watch" || t.Profile || t.ReachesBeyond() || t.longRunningOnOpenShift()
+}
+
+// longRunningOnOpenShift follows IsLongRunningRequest in OpenShift's package apiserverconfig.
+func (t Target) longRunningOnOpenShift() bool {
+	switch t.Group {
+	case "build.openshift.io":
+		return t.Resource == "buildconfigs" && t.Subresource == "instantiatebinary"
+	case "image.openshift.io":
+		return t.Resource == "imagestreamimports"
+	}
+	return false
 }
 
 // ReachesBeyond reports whether a kubelet, a pod or a Service responds, and not the API server itself.

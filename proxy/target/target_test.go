@@ -84,6 +84,19 @@ func TestLongRunningRequestsAreThoseOfTheAPIServer(t *testing.T) {
 	}
 }
 
+func TestOpenShiftsBinaryBuildsAndImageImportsAreLongRunning(t *testing.T) {
+	const build, image = "/apis/build.openshift.io/v1/namespaces/x/", "/apis/image.openshift.io/v1/namespaces/x/"
+	for path, want := range map[string]bool{
+		build + "buildconfigs/web/instantiatebinary": true, image + "imagestreamimports": true,
+		build + "buildconfigs/web/instantiate": false, build + "buildconfigs/instantiatebinary": false, image + "imagestreams": false,
+		"/apis/example.org/v1/namespaces/x/imagestreamimports": false,
+	} {
+		if got := Parse(http.MethodPost, path, "").LongRunning(); got != want {
+			t.Errorf("%s: long-running is %t, want %t", path, got, want)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	for _, c := range targetCases {
 		f.Add(c.method, c.path, c.query)

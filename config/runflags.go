@@ -119,7 +119,10 @@ func (f RunFlags) readOnly() policy.Config {
 	all := []string{"*"}
 	reads := policy.Rule{Verbs: []string{"get", "list", "watch"}, APIGroups: all, Resources: all}
 	if !f.AllowSecrets {
-		reads.Except = []policy.Exception{{APIGroups: []string{""}, Resources: []string{"secrets"}}}
+		reads.Except = []policy.Exception{
+			{APIGroups: []string{""}, Resources: []string{"secrets"}},
+			{APIGroups: []string{"image.openshift.io"}, Resources: []string{"imagestreams/secrets"}}, // returns the registries' Secrets
+		}
 	}
 	c := policy.Config{Name: RunName, Flag: "--read-only", Rules: []policy.Rule{reads, discovery}}
 	if f.AllowDryRun {

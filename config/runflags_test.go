@@ -27,7 +27,7 @@ func TestRunFlagsNarrow(t *testing.T) {
 	readOnly, shop := RunFlags{ReadOnly: true}, RunFlags{OnlyNamespaces: []string{"shop", "shop-*"}}
 	every := RunFlags{ReadOnly: true, OnlyNamespaces: []string{"shop"}, Rules: rules}
 	plan, secrets := RunFlags{ReadOnly: true, AllowDryRun: true}, RunFlags{ReadOnly: true, AllowSecrets: true}
-	const in = "/api/v1/namespaces/"
+	const in, stream = "/api/v1/namespaces/", "/apis/image.openshift.io/v1/namespaces/shop/imagestreams/web"
 	for _, tc := range []struct {
 		flags              RunFlags
 		request, refusedBy string
@@ -40,6 +40,10 @@ func TestRunFlagsNarrow(t *testing.T) {
 		{readOnly, "GET " + in + "shop/pods/web/log", ""},
 		{readOnly, "POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews", ""},
 		{readOnly, "GET /api/v1/watch/secrets", "--read-only"},
+		{readOnly, "GET " + stream, ""},
+		{readOnly, "GET " + stream + "/secrets", "--read-only"},
+		{plan, "GET " + stream + "/secrets?dryRun=All", "--read-only"},
+		{secrets, "GET " + stream + "/secrets", ""},
 		{readOnly, "GET " + in + "shop/pods/web/exec", "--read-only"},
 		{readOnly, "GET /api/v1/nodes/one/proxy/pods", "--read-only"},
 		{readOnly, "POST " + in + "shop/serviceaccounts/default/token", "--read-only"},

@@ -58,9 +58,22 @@ func (e *configEdit) removePolicies(unused func(name string) bool) {
 	list := e.root.field("policies")
 	e.root.removeItems("policies", func(i int) bool {
 		name := e.old.Policies[i].Name
-		original, ok := builtInPolicy(name)
-		return ok && unused(name) && len(list.Content) > 1 && reflect.DeepEqual(original.clone(), list.item(i).clone())
+		return unused(name) && len(list.Content) > 1 && isUnmodified(name, list.item(i))
 	})
+}
+
+// isUnmodified reports whether a policy is a built-in one, as this release or v0.13.0 writes it.
+func isUnmodified(name string, policy node) bool {
+	original, ok := builtInPolicy(name)
+	if !ok {
+		return false
+	}
+	released := original.clone()
+	if name == readOnly {
+		exceptions := released.field("rules").item(0).field("except")
+		exceptions.Content = exceptions.Content[:1] // without OpenShift's imagestreams/secrets
+	}
+	return reflect.DeepEqual(policy.clone(), original.clone()) || reflect.DeepEqual(policy.clone(), released)
 }
 
 // narrowerThanRole returns a warning if a policy refuses what a ClusterRole is likely to allow.

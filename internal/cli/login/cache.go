@@ -34,7 +34,7 @@ type entry struct {
 	RefreshToken string    `json:"refreshToken,omitempty"`
 	// Method is the client authentication method that the issuer accepted, if the client has a secret.
 	Method string `json:"method,omitempty"`
-	// Since is when the person logged in. By it, a running proxy tells a new login from a refresh.
+	// Since is when the person logged in, or repeated the command. By it, a running proxy tells a new login from a refresh.
 	Since time.Time `json:"since,omitzero"`
 }
 

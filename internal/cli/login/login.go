@@ -154,7 +154,7 @@ func (l *Login) Token(ctx context.Context) (Token, error) {
 	}
 	var ended error
 	if kept.RefreshToken != "" {
-		kept, ended = l.renew(ctx, f, kept)
+		kept, ended = l.renew(ctx, f, kept, kept.Since)
 		if ended == nil {
 			return kept.token(), nil
 		}

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"time"
 )
 
 // Renewed returns a new token of the existing login, which has the claims that the issuer gives now. It
-// never asks the person.
+// never asks the person. It counts as a new login, so that running proxies drop their token with the former claims.
 func (l *Login) Renewed(ctx context.Context) (Token, error) {
 	f, err := l.open()
 	if err != nil {
@@ -24,19 +25,19 @@ func (l *Login) Renewed(ctx context.Context) (Token, error) {
 	if err != nil || kept.RefreshToken == "" {
 		return Token{}, cmp.Or(err, errors.New("the login has no refresh token"))
 	}
-	if kept, err = l.renew(ctx, f, kept); err != nil {
+	if kept, err = l.renew(ctx, f, kept, l.clock()); err != nil {
 		return Token{}, err
 	}
 	return kept.token(), nil
 }
 
 // renew gets a new ID token with the refresh token (OpenID Connect Core 1.0 §12). It returns the
-// login as it is afterwards, also with an error.
+// login as it is afterwards, also with an error. since is saved with the new token, as [entry.Since].
 //
 // Many issuers accept a refresh token once, and send the next one in their response (RFC 6749 §6).
 // So the request is made only if the file can be written, is not canceled, and the next refresh
 // token is saved before anything else can fail.
-func (l *Login) renew(ctx context.Context, f *file, kept entry) (entry, error) {
+func (l *Login) renew(ctx context.Context, f *file, kept entry, since time.Time) (entry, error) {
 	kept.RenewAfter = l.clock().Add(renewRetryDelay)
 	if err := f.write(kept); err != nil {
 		return kept, &refusal{fmt.Sprintf("it is not renewed while it cannot be saved: %v", err)}
@@ -65,7 +66,7 @@ func (l *Login) renew(ctx context.Context, f *file, kept entry) (entry, error) {
 	case next.Subject != kept.Subject:
 		return kept, &refusal{i.Issuer + " has renewed the token for another person"}
 	}
-	next.Since = kept.Since
+	next.Since = since
 	l.store(f, next)
 	return next, nil
 }

@@ -164,3 +164,25 @@ func TestARenewedTokenHasThePresentClaims(t *testing.T) {
 		}
 	}
 }
+
+// A running proxy keeps its token for as long as Since stays.
+func TestOnlyARepeatedLoginChangesTheTimeOfTheLogin(t *testing.T) {
+	f := newFixture(t)
+	since := func() time.Time {
+		saved, err := f.Login.open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		kept, _ := saved.read()
+		return kept.Since
+	}
+	token := f.mustToken()
+	first := since()
+	f.later(2 * time.Hour)
+	if f.mustToken() == token || !since().Equal(first) {
+		t.Errorf("after a routine refresh, the login is of %v, want %v and a new token", since(), first)
+	}
+	if _, err := f.Renewed(t.Context()); err != nil || !since().After(first) {
+		t.Errorf("after a repeated login (%v), the login is still of %v", err, since())
+	}
+}

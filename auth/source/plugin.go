@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"time"
@@ -65,17 +66,28 @@ type execPlugin struct {
 type terminal struct {
 	stdin, stderr       *os.File
 	stdinTTY, stderrTTY bool
+	// device is the path at which the terminal gets a plugin's messages in place of stderr; "" if it does not.
+	device string
 }
 
 // attended reports whether a person may be at the terminal. A plugin can then ask for something
 // whatever its interactiveMode is: in a browser, or at /dev/tty as gpg and ssh do.
 func (t terminal) attended() bool { return t.stdinTTY || t.stderrTTY }
 
-func processTerminal() terminal {
-	return terminal{
-		stdin: os.Stdin, stdinTTY: term.IsTerminal(int(os.Stdin.Fd())),
-		stderr: os.Stderr, stderrTTY: term.IsTerminal(int(os.Stderr.Fd())),
+func terminalOf(stdin, stderr *os.File) terminal {
+	t := terminal{
+		stdin: stdin, stdinTTY: term.IsTerminal(int(stdin.Fd())),
+		stderr: stderr, stderrTTY: term.IsTerminal(int(stderr.Fd())),
 	}
+	// A person who pipes the output, as into tee, must still see a login prompt. One who sends it to a
+	// file or /dev/null wants none of it on the terminal.
+	if info, err := stderr.Stat(); err == nil && info.Mode()&fs.ModeNamedPipe != 0 && t.stdinTTY {
+		t.device = "/dev/tty"
+		if runtime.GOOS == "windows" {
+			t.device = "CONOUT$"
+		}
+	}
+	return t
 }
 
 // interactivePlugin returns the source for an exec plugin in a process that a person runs.
@@ -100,7 +112,7 @@ func trustedPlugin(c *rest.Config) (*Source, error) {
 
 // interactiveSource returns a source whose plugin may use this process's terminal.
 func (p *execPlugin) interactiveSource() *Source {
-	p.tty = processTerminal()
+	p.tty = terminalOf(os.Stdin, os.Stderr)
 	p.lenient = true
 	if p.tty.attended() {
 		return p.source(interactiveTimeout)
@@ -210,6 +222,11 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 		// Prompts and the plugin's own explanations are for the user. Without a terminal, standard error
 		// may be a log. The plugin's messages are then discarded, because they may contain a token.
 		cmd.Stderr = p.tty.stderr
+	} else if p.tty.device != "" {
+		if device, err := os.OpenFile(p.tty.device, os.O_WRONLY, 0); err == nil { // a process may have no controlling terminal
+			defer device.Close()
+			cmd.Stderr = device
+		}
 	}
 	if interactive {
 		cmd.Stdin = p.tty.stdin

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -35,9 +34,9 @@ type connection struct {
 	service bool // the process is a service of kuberelay autostart
 	wraps   bool // under kuberelay run, whose command gets another kubeconfig
 
-	missing atomic.Pointer[string] // see warnings
-	absent  atomic.Bool            // the last load found no kubeconfig at all
-	named   atomic.Bool            // some load has found a server other than client-go's default
+	missing  atomic.Pointer[string] // see warnings
+	noServer atomic.Pointer[string] // see fallback
+	named    atomic.Bool            // some load has found a server other than client-go's default
 
 	plainHTTP atomic.Bool // the last load found a server without TLS
 }
@@ -106,7 +105,7 @@ func (c *connection) load() (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), overrides)
+	kubeconfig := newClientConfig(c.loader(), overrides)
 	loaded, err := withKuberc{kubeconfig, c.kuberc}.ClientConfig()
 	if err != nil && c.follows {
 		return nil, c.explain(c.withContextNames(err))
@@ -114,14 +113,21 @@ func (c *connection) load() (*rest.Config, error) {
 	if err != nil {
 		return nil, c.withContextNames(err)
 	}
-	fallback := loaded.Host == "http://localhost:8080" && c.overrides.ClusterInfo.Server == ""
+	fallback := loaded.Host == fallbackServer && c.overrides.ClusterInfo.Server == ""
+	noServer := ""
+	if fallback {
+		noServer = c.whyNoServer(kubeconfig)
+	}
+	if noServer != "" && c.useServiceAccount(loaded, *overrides) {
+		fallback = false
+		noServer = ""
+	}
 	if !fallback {
 		c.named.Store(true)
-	} else if name, _, _ := c.currentContext(); name == "" && c.named.Load() && c.follows {
-		const text = "the kubeconfig has no current context: choose one with kubectl config use-context"
-		return nil, unusableError{errors.New(text), text}
+	} else if noServer != "" && c.named.Load() && c.follows {
+		return nil, c.lostServer()
 	}
-	c.absent.Store(fallback && !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists))
+	c.noServer.Store(&noServer)
 	c.plainHTTP.Store(!rest.IsConfigTransportTLS(*loaded))
 	loaded.Timeout = 0 // --request-timeout is for kubectl's own requests, not for those of a proxy's clients.
 	return loaded, nil
@@ -197,7 +203,7 @@ func (c *connection) rules() *clientcmd.ClientConfigLoadingRules {
 }
 
 // warnings reports files that KUBECONFIG names but the last load did not find, that
-// there is no kubeconfig at all, and that a token is dropped.
+// no kubeconfig names a server, and that a token is dropped.
 func (c *connection) warnings() (w []string) {
 	if text := c.missing.Load(); text != nil {
 		w = append(w, *text+" (named by KUBECONFIG)")
@@ -219,20 +225,6 @@ func (c *connection) hasToken() bool {
 		user = cmp.Or(k.AuthInfos[current.AuthInfo], user)
 	}
 	return cmp.Or(c.overrides.AuthInfo.Token, user.Token, user.TokenFile) != "" || user.Exec != nil || user.AuthProvider != nil
-}
-
-// fallback returns a warning if the last load found no kubeconfig and used localhost:8080, as kubectl
-// does silently. Otherwise it returns "".
-func (c *connection) fallback() string {
-	if !c.absent.Load() {
-		return ""
-	}
-	return "no kubeconfig found (KUBECONFIG, ~/.kube/config); using localhost:8080"
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return !errors.Is(err, os.ErrNotExist)
 }
 
 // files are the kubeconfig files that load reads again. See config.Connection.

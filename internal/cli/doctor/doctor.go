@@ -31,7 +31,7 @@ type Options struct {
 	// Config is a configuration from a command line, without a file. Only its
 	// clusters are examined.
 	Config *config.Configuration
-	// Fallback describes the default connection that Config uses when no kubeconfig was found. It is empty if
+	// Fallback describes the default connection that Config uses when no kubeconfig names a server. It is empty if
 	// there is a kubeconfig.
 	Fallback string
 	// CacheDirectory is where kuberelay proxy caches hosts and API servers. Empty: nowhere.

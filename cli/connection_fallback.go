@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// fallbackServer is what client-go uses, silently, if nothing names a server.
+const fallbackServer = "http://localhost:8080"
+
+// newClientConfig is a variable because a test cannot put a service account at the path where client-go looks for it.
+var newClientConfig = clientcmd.NewNonInteractiveDeferredLoadingClientConfig
+
+// fallback returns a warning if the last load found no server and used [fallbackServer]. Otherwise it returns "".
+func (c *connection) fallback() string {
+	if why := c.noServer.Load(); why != nil && *why != "" {
+		return *why + "; using localhost:8080"
+	}
+	return ""
+}
+
+// whyNoServer says why a kubeconfig leads to no server. It returns "" if it does lead to one.
+func (c *connection) whyNoServer(kubeconfig clientcmd.ClientConfig) string {
+	if !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists) {
+		return "no kubeconfig found (KUBECONFIG, ~/.kube/config)"
+	}
+	k, _ := kubeconfig.RawConfig() // it has been loaded
+	context := cmp.Or(c.overrides.CurrentContext, k.CurrentContext)
+	cluster := c.overrides.Context.Cluster
+	if cluster == "" {
+		if _, _, err := kubecred.ReadContext(kubeconfig, context); err != nil {
+			return err.Error()
+		}
+		cluster = k.Contexts[context].Cluster
+	}
+	subject := kubecred.Describe(kubeconfig)
+	switch entry := k.Clusters[cluster]; {
+	case entry == nil:
+		names := message.OneLine(message.List(slices.Sorted(maps.Keys(k.Clusters))))
+		return fmt.Sprintf("%s has no cluster %.100q, which its context %.100q names: correct that context (the clusters are: %.300s)",
+			subject, cluster, context, cmp.Or(names, "none"))
+	case entry.Server == "":
+		return fmt.Sprintf("%s has no server for the cluster %.100q: set one with kubectl config set-cluster", subject, cluster)
+	}
+	return ""
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// lostServer is the error of a followed kubeconfig that no longer leads to a server.
+func (c *connection) lostServer() error {
+	text := "the kubeconfig's context has no cluster with a server: correct it, or choose another with kubectl config use-context"
+	if name, _, _ := c.currentContext(); name == "" {
+		text = "the kubeconfig has no current context: choose one with kubectl config use-context"
+	}
+	return unusableError{errors.New(text), text}
+}
+
+// useServiceAccount replaces loaded, which has no server, with the connection of the pod's service account, and
+// reports whether there is one. client-go uses that account only if its result equals its default, so a flag that names
+// neither a server nor a credential would turn it off. Those flags are applied after loading.
+func (c *connection) useServiceAccount(loaded *rest.Config, o clientcmd.ConfigOverrides) bool {
+	o.Timeout = ""
+	o.ClusterInfo.DisableCompression = false
+	o.ClusterInfo.ProxyURL = ""
+	o.AuthInfo.Impersonate = ""
+	o.AuthInfo.ImpersonateUID = ""
+	o.AuthInfo.ImpersonateGroups = nil
+	o.AuthInfo.ImpersonateUserExtra = nil
+	account, err := newClientConfig(c.loader(), &o).ClientConfig()
+	if err != nil || account.Host == fallbackServer {
+		return false
+	}
+	account.DisableCompression = loaded.DisableCompression
+	account.Proxy = loaded.Proxy
+	account.Impersonate = loaded.Impersonate
+	*loaded = *account
+	return true
+}

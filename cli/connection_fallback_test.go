@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+// connectionWith returns a connection with the flags.
+func connectionWith(t *testing.T, flags ...string) *connection {
+	t.Helper()
+	c := new(connection)
+	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
+	c.addFlags(fs, fs)
+	if err := fs.Parse(flags); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+const twoContexts = `clusters: [{name: prod, cluster: {server: "https://prod.test"}}, {name: blank, cluster: {}}, {name: local, cluster: {server: "http://localhost:8080"}}]
+contexts: [{name: prod, context: {cluster: prod}}, {name: typo, context: {cluster: prdo}}]
+`
+
+func TestAKubeconfigWithoutAServerIsBlamedForLocalhost(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	for name, tc := range map[string]struct{ text, flag, want string }{
+		"an empty file":           {"", "", file + " is missing or has no contexts"},
+		"no current context":      {twoContexts, "", "has no current context: choose one with --context: prod"},
+		"a misspelled cluster":    {twoContexts + "current-context: typo", "", `has no cluster "prdo", which its context "typo" names`},
+		"the same by --context":   {twoContexts, "--context=typo", `has no cluster "prdo"`},
+		"a cluster without a URL": {twoContexts, "--cluster=blank", `has no server for the cluster "blank"`},
+		"localhost on purpose":    {twoContexts, "--cluster=local", ""},
+		"a server":                {twoContexts, "--context=prod", ""},
+		"a server by its flag":    {"", "--server=http://localhost:8080", ""},
+	} {
+		write(t, file, tc.text)
+		c := connectionWith(t, "--kubeconfig="+file, tc.flag)
+		if _, err := c.load(); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if got := c.fallback(); !strings.Contains(got, tc.want) || strings.HasSuffix(got, "; using localhost:8080") != (tc.want != "") {
+			t.Errorf("%s: the warning is %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestAFollowedKubeconfigDoesNotMoveToLocalhost(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	c := connectionWith(t, "--kubeconfig="+file)
+	c.follows = true
+	write(t, file, twoContexts+"current-context: prod")
+	if _, err := c.load(); err != nil {
+		t.Fatal(err)
+	}
+	for current, want := range map[string]string{"typo": "has no cluster with a server", `""`: "has no current context"} {
+		write(t, file, twoContexts+"current-context: "+current)
+		if _, err := c.load(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("with the context %s: %v, want %q", current, err, want)
+		}
+	}
+}
+
+// inPod decides like client-go whether to use a pod's service account, but needs none of its files.
+type inPod struct {
+	kubeconfigReader
+	loader clientcmd.ClientConfigLoader
+}
+
+func (p inPod) ClientConfig() (*rest.Config, error) {
+	loaded, err := p.kubeconfigReader.ClientConfig()
+	if err == nil && p.loader.IsDefaultConfig(loaded) {
+		return &rest.Config{Host: "https://10.96.0.1:443", BearerToken: "of-the-pod"}, nil
+	}
+	return loaded, err
+}
+
+func TestFlagsKeepAPodsServiceAccount(t *testing.T) {
+	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "missing"))
+	original := newClientConfig
+	defer func() { newClientConfig = original }()
+	newClientConfig = func(l clientcmd.ClientConfigLoader, o *clientcmd.ConfigOverrides) clientcmd.ClientConfig {
+		return inPod{original(l, o), l}
+	}
+	for flags, applied := range map[string]func(*rest.Config) bool{
+		"--disable-compression": func(r *rest.Config) bool { return r.DisableCompression },
+		"--request-timeout=5s":  func(r *rest.Config) bool { return r.Timeout == 0 },
+		"--proxy-url=http://egress.test": func(r *rest.Config) bool {
+			via, _ := r.Proxy(new(http.Request))
+			return via.Host == "egress.test"
+		},
+		"--as=ann --as-uid=7 --as-group=dev --as-user-extra=a=b": func(r *rest.Config) bool {
+			as := r.Impersonate
+			return as.UserName == "ann" && as.UID == "7" && len(as.Groups) == 1 && len(as.Extra) == 1
+		},
+	} {
+		c := connectionWith(t, strings.Fields(flags)...)
+		if r, err := c.load(); err != nil || r.BearerToken != "of-the-pod" || !applied(r) || c.fallback() != "" {
+			t.Errorf("%s: %v, %v, with the warning %q", flags, r, err, c.fallback())
+		}
+	}
+	if r, err := connectionWith(t, "--server=https://other.test", "--disable-compression").load(); err != nil || r.BearerToken != "" {
+		t.Errorf("another server gets the pod's token (%v)", err)
+	}
+}

@@ -43,7 +43,9 @@ func (k *keeper) explain(s *sourceState, err error, timedOut bool) error {
 	if brief := interface{ Brief() string }(nil); errors.As(err, &brief) {
 		why = brief.Brief()
 	}
-	if told := interface{ NamesCommand() }(nil); !errors.As(err, &told) {
+	if ended := interface{ NeedsLogin() }(nil); errors.As(err, &ended) {
+		why += ": " + k.howToLogIn()
+	} else if told := interface{ NamesCommand() }(nil); !errors.As(err, &told) {
 		why += "; to see its output and log in, run: " + k.login()
 	}
 	return permanentError{err, s.Kind + " failed: " + why}

@@ -77,11 +77,14 @@ func (k *keeper) followLogin() {
 		k.log.Info("using a new login")
 	} else {
 		k.log.Warn("requests fail until you run kuberelay login", zap.String("reason", login.problem))
-		advice := login.problem + ": run kuberelay login in a terminal, then try again"
+		advice := login.problem + ": " + k.howToLogIn()
 		next.unusable = permanentError{errors.New(advice), advice}
 	}
 	k.publish(func() { k.loaded.source = next })
 }
+
+// howToLogIn returns the advice for a person whose saved login has ended.
+func (k *keeper) howToLogIn() string { return "run " + k.login() + " in a terminal, then try again" }
 
 // keepIfInUse records a saved login whose token the source has already, as after its plugin has logged in. It reports
 // whether that is so.

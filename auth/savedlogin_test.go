@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -28,6 +29,7 @@ func withLogin(t *testing.T, test func(f *loginFixture)) {
 		f := new(loginFixture)
 		f.fixture = followed(t, kubeconfig("https://127.0.0.1", fakeExec), func(base *fixture, o *KubeconfigOptions) {
 			o.Follow = false
+			o.Login = func() string { return "kuberelay login --kubeconfig=own" }
 			o.SavedLogin = func(*rest.Config) string { return filepath.Join(base.dir, "login") }
 			base.put("login", `{"since":"1","idToken":"admin"}`)
 		})
@@ -125,4 +127,28 @@ func TestThePluginsOwnLoginDoesNotRunItAgain(t *testing.T) {
 			t.Errorf("%q after %d runs", got, f.runs.Load())
 		}
 	})
+}
+
+// endedLogin is the error of kuberelay login as a plugin without a terminal.
+type endedLogin struct{ error }
+
+func (endedLogin) NeedsLogin() {}
+
+func TestTheAdviceToLogInHasTheUsersOwnCommand(t *testing.T) {
+	for name, end := range map[string]func(*loginFixture){
+		"a logout": func(f *loginFixture) { f.remove("login") },
+		"an expired login": func(f *loginFixture) {
+			f.replaceFetch(func(context.Context) (*source.Credential, error) { return nil, endedLogin{errors.New("exit code 1")} })
+		},
+	} {
+		withLogin(t, func(f *loginFixture) {
+			end(f)
+			f.Refresh()
+			_, err := f.Lease(f.t.Context())
+			told, _ := errors.AsType[permanentError](err)
+			if !strings.HasSuffix(told.Advice(), ": run kuberelay login --kubeconfig=own in a terminal, then try again") {
+				t.Errorf("after %s, the advice is %q (%v)", name, told.Advice(), err)
+			}
+		})
+	}
 }

@@ -10,20 +10,50 @@ import (
 	"path/filepath"
 	"slices"
 
+	"k8s.io/client-go/rest"
+
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-// login returns a kubectl command that uses the context directly, so that its exec plugin can prompt
-// for a login. The command names the kubeconfig files, because it may be run in another environment,
-// such as the shell under kuberelay run.
+// login returns a command with which the user runs the context's exec plugin, so that it can prompt for a login.
 func (c *connection) login() string {
-	command := "kubectl"
+	if c.overrides.Context.AuthInfo != "" || !c.usesSavedLogin() { // kuberelay login has no --user
+		return c.kubectlVersion()
+	}
+	return c.withContext("kuberelay login")
+}
+
+// usesSavedLogin reports whether the exec plugin of the context's user is kuberelay login.
+func (c *connection) usesSavedLogin() bool {
+	_, current, _ := c.currentContext()
+	k, err := c.loader().Load()
+	if err != nil || k.AuthInfos[current.AuthInfo] == nil {
+		return false
+	}
+	return savedLoginOf(&rest.Config{ExecProvider: k.AuthInfos[current.AuthInfo].Exec}) != ""
+}
+
+// kubectlVersion returns a kubectl command that uses the context directly.
+func (c *connection) kubectlVersion() string {
+	command := c.withContext("kubectl")
+	if cluster := c.overrides.Context.Cluster; cluster != "" {
+		command += " --cluster=" + message.ShellWord(cluster)
+	}
+	if user := c.overrides.Context.AuthInfo; user != "" {
+		command += " --user=" + message.ShellWord(user)
+	}
+	return command + " version"
+}
+
+// withContext makes a command name the kubeconfig files and the context, because it may be run in another
+// environment, such as the shell under kuberelay run.
+func (c *connection) withContext(command string) string {
 	if c.kubeconfig != "" {
 		command += " --kubeconfig=" + message.ShellWord(absolute(c.kubeconfig))
 	} else if files := os.Getenv("KUBECONFIG"); files != "" {
-		command = "KUBECONFIG=" + message.ShellWord(files) + " kubectl"
+		command = "KUBECONFIG=" + message.ShellWord(files) + " " + command
 	} else if c.wraps {
 		command += " --kubeconfig=" + message.ShellWord(c.rules().GetDefaultFilename())
 	}
@@ -31,13 +61,10 @@ func (c *connection) login() string {
 	if k, err := c.loader().Load(); err == nil {
 		name = cmp.Or(name, k.CurrentContext)
 	}
-	flags := [][2]string{{"context", name}, {"cluster", c.overrides.Context.Cluster}, {"user", c.overrides.Context.AuthInfo}}
-	for _, flag := range flags {
-		if flag[1] != "" {
-			command += " --" + flag[0] + "=" + message.ShellWord(flag[1])
-		}
+	if name != "" {
+		command += " --context=" + message.ShellWord(name)
 	}
-	return command + " version"
+	return command
 }
 
 // unusableError explains why a kubeconfig that is reloaded on changes cannot be used.
@@ -62,7 +89,7 @@ func (c *connection) explain(err error) unusableError {
 	contextMissing := loadErr == nil && k.Contexts[name] == nil
 	gone := contextMissing || errors.Is(loadErr, fs.ErrNotExist)
 	if !gone || name == "" {
-		return unusableError{err, "the kubeconfig cannot be used; to see why, run: " + c.login()}
+		return unusableError{err, "the kubeconfig cannot be used; to see why, run: " + c.kubectlVersion()}
 	}
 	text := fmt.Sprintf("the kubeconfig has no context %q", name)
 	if c.service {

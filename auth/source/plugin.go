@@ -260,7 +260,7 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		return nil, p.notInstalled()
 	case errors.As(err, &exit) && !p.tty.attended() && p.isLogin():
-		return nil, loginError{fmt.Errorf("exit code %d: run kuberelay login in a terminal, then try again", exit.ExitCode())}
+		return nil, needsLoginError{exitError(exit.ExitCode())}
 	case errors.As(err, &exit):
 		return nil, exitError(exit.ExitCode())
 	default:
@@ -280,6 +280,16 @@ func (e exitError) Error() string { return e.Brief() + ": run the plugin by hand
 
 // Brief returns the error without its advice, for a caller that adds the command to run.
 func (e exitError) Brief() string { return "exit code " + strconv.Itoa(int(e)) }
+
+// needsLoginError is a failure of kuberelay login while nobody is at a terminal.
+type needsLoginError struct{ exitError }
+
+func (e needsLoginError) Error() string {
+	return e.Brief() + ": run kuberelay login in a terminal, then try again"
+}
+
+// NeedsLogin tells package auth to give this advice with a command that names the kubeconfig.
+func (needsLoginError) NeedsLogin() {}
 
 // loginError is a failure whose text says how to log in.
 type loginError struct{ error }

@@ -239,7 +239,7 @@ func TestHangingPluginIsKilledWithItsChildren(t *testing.T) {
 
 func TestFailedLoginWithoutATerminalSaysWhatToDo(t *testing.T) {
 	p := script(t, "exit 1")
-	if _, err := p.fetch(t.Context()); err == nil || errors.As(err, new(loginError)) {
+	if _, err := p.fetch(t.Context()); err == nil || errors.As(err, new(needsLoginError)) {
 		t.Errorf("another plugin: error = %v", err)
 	}
 	for _, name := range []string{"kuberelay", "kuberelay.exe"} {
@@ -248,7 +248,7 @@ func TestFailedLoginWithoutATerminalSaysWhatToDo(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.config.Command, p.config.Args = own, []string{"login"}
-		if _, err := p.fetch(t.Context()); !errors.As(err, new(loginError)) || !strings.Contains(err.Error(), "run kuberelay login in a terminal") {
+		if _, err := p.fetch(t.Context()); !errors.As(err, new(needsLoginError)) || !strings.Contains(err.Error(), "run kuberelay login in a terminal") {
 			t.Errorf("error = %v", err)
 		}
 	}

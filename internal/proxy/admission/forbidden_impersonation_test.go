@@ -2,6 +2,7 @@ package admission_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,4 +33,23 @@ func TestOnlyARefusalOfTheGrantsImpersonationBlamesTheOperator(t *testing.T) {
 			t.Errorf("%s: %d %s", c.name, got.Code, got.Body)
 		}
 	}
+}
+
+func TestAClientLeavesAServerWhoseAuthorizerForbidsEveryImpersonation(t *testing.T) {
+	t.Parallel()
+	r := testdaemon.StartShared(t, 2)
+	r.AwaitState(0, "READY")
+	r.AwaitState(1, "READY")
+	if err := r.Get(testdaemon.Pods, testdaemon.AliceToken); err != nil {
+		t.Fatal(err)
+	}
+	bound := slices.IndexFunc(r.Servers, func(s *fakeapi.Server) bool { return len(s.Requests(testdaemon.Pods)) > 0 })
+	r.Servers[bound].Handle("/api/v1/*", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		response := fakeapi.Text(500, "the authorization webhook is down")
+		if req.Header.Get("Impersonate-User") != "" {
+			response = fakeapi.Text(403, `{"message":"User \"u\" cannot impersonate"}`)
+		}
+		response.ServeHTTP(w, req)
+	}))
+	r.Await("a response of the other server", func() bool { return r.Get(testdaemon.Pods, testdaemon.AliceToken) == nil })
 }

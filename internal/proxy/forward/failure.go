@@ -29,6 +29,7 @@ func (x *exchange) finalFailure() *Failure {
 		refused = x.Sender.RefusedCredential()
 	case err == nil:
 		if sender := x.deniedImpersonator(x.attempt.resp); sender != nil {
+			x.Cluster.failed(x.attempt.ID()) // a server whose authorizer is broken forbids every impersonation
 			refused = sender.ForbiddenImpersonation(peekBody(x.attempt.resp))
 		}
 	}

@@ -157,7 +157,7 @@ func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, esca
 	}
 	as, err := client.Allowed.Resolve(own, in.r.Header)
 	if err != nil {
-		in.deny(admin.DeniedImpersonation, answer.Impersonation(err, grant.Policy.Flags()))
+		in.deny(admin.DeniedImpersonation, refusedImpersonation(err, in.r.Header, &client.Allowed, grant.Policy.Flags()))
 		return nil
 	}
 	kind := limitKind(&out)

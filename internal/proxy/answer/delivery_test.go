@@ -111,6 +111,7 @@ func TestRefusalsSayWhatWasAskedAndHowToGoOn(t *testing.T) {
 		message.ClientPathsRule:             denied("/api", ""),
 		"no; leave out --as":                Impersonation(errors.New("no"), ""),
 		"give them to kuberelay run itself": Impersonation(errors.New("no"), "--read-only"),
+		"--as-user-extra, or give these":    UnsupportedImpersonation(errors.New("no"), true),
 		"into the address bar":              CrossSite(get("/api", "Sec-Fetch-Mode", "navigate")),
 		"with --www":                        CrossSite(get("/api")),
 		"the path /x; use":                  Filter(get("/x"), filter.Path),

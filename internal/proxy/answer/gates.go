@@ -80,6 +80,15 @@ func Impersonation(err error, flags string) Status {
 		err.Error()+"; leave out --as and its related flags, or ask kuberelay's operator about allowImpersonation")
 }
 
+// UnsupportedImpersonation is for Impersonate-* headers that no setting allows, such as a UID.
+func UnsupportedImpersonation(err error, underRun bool) Status {
+	advice := "; name one user with --as, and leave out --as-uid and --as-user-extra"
+	if underRun {
+		advice += ", or give these flags to kuberelay run itself"
+	}
+	return Forbidden("Impersonation", err.Error()+advice)
+}
+
 // CrossSite is a single listener's response to a request that a page of another site has caused.
 func CrossSite(r *http.Request) Status {
 	advice := "serve the page from this proxy with --www, or let the page's own server forward its requests"

@@ -1,0 +1,32 @@
+package admission
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/auth/header"
+)
+
+func TestARefusedImpersonationGetsOnlyAdviceThatHelps(t *testing.T) {
+	user := http.Header{"Impersonate-User": {"ann"}}
+	uid := http.Header{"Impersonate-User": {"ann"}, "Impersonate-Uid": {"7"}}
+	extra := http.Header{"Impersonate-User": {"ann"}, "Impersonate-Extra-Scopes": {"a"}}
+	for name, c := range map[string]struct {
+		asked   http.Header
+		allowed header.Allowed
+		flags   string
+		advice  string
+	}{
+		"a user under serve":            {user, header.Allowed{}, "", "operator about allowImpersonation"},
+		"a UID under serve":             {uid, header.Allowed{Users: []string{"ann"}}, "", "leave out --as-uid and --as-user-extra"},
+		"a UID under run":               {uid, header.Allowed{Anyone: true}, "", "or give these flags to kuberelay run itself"},
+		"an extra under run":            {extra, header.Allowed{Anyone: true}, "", "or give these flags to kuberelay run itself"},
+		"a UID under a restricting run": {uid, header.Allowed{}, "--read-only", "or give them to kuberelay run itself"},
+	} {
+		_, err := c.allowed.Resolve(nil, c.asked)
+		if got := refusedImpersonation(err, c.asked, &c.allowed, c.flags); got.Code != http.StatusForbidden || !strings.HasSuffix(got.Message, c.advice) {
+			t.Errorf("%s: %d %s, want the advice %q", name, got.Code, got.Message, c.advice)
+		}
+	}
+}

@@ -26,6 +26,8 @@ This page lists every field of the YAML file that ` + "`kuberelay serve --config
 
 To validate a file, run ` + "`kuberelay check`" + `, which lists every error with its line number. Unknown fields, wrong types, durations without a unit and empty values are all errors. For completion in your editor, use the JSON Schema from ` + "`kuberelay schema`" + `.
 
+The file and ` + "`host.yaml`" + ` may have anchors, aliases, merge keys (` + "`<<`" + `) and empty documents, but no tags. A mapping's own fields win over merged ones, and an earlier merge over a later one. All aliases together may stand for 1,000,000 keys and values, and 16 MiB of text.
+
 The file contains no secrets. It refers to tokens and private keys by path. All paths must be absolute.
 
 `

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -78,7 +79,7 @@ func (k *keeper) followLogin() {
 	} else {
 		k.log.Warn("requests fail until you run kuberelay login", zap.String("reason", login.problem))
 		advice := login.problem + ": " + k.howToLogIn()
-		next.unusable = permanentError{errors.New(advice), advice}
+		next.unusable = permanentError{unavailable.LoggedOut.Wrap(errors.New(advice)), advice}
 	}
 	k.publish(func() { k.loaded.source = next })
 }

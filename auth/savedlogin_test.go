@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 )
 
 // loginFixture is a kubeconfig whose plugin returns the token of a saved login, after a second.
@@ -91,6 +92,9 @@ func TestAChangeOfTheSavedLoginTakesEffectAtOnce(t *testing.T) {
 				}
 				if got := f.sends(); got != c.want || f.Endpoint().Generation != generation {
 					t.Errorf("requests have %q, want %q on the same connections", got, c.want)
+				}
+				if reason := unavailable.ReasonOf(f.Err()); c.want == "" && reason != unavailable.LoggedOut {
+					t.Errorf("the status would say that the credential %s", reason)
 				}
 				if runs := f.runs.Load() - 1; runs != c.runs {
 					t.Errorf("the plugin ran %d times, want %d", runs, c.runs)

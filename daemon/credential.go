@@ -55,7 +55,7 @@ func (c *credential) status() admin.CredentialStatus {
 	switch {
 	case unavailable.ReasonOf(err) == unavailable.Unreadable:
 		why = cause.CredentialUnreadable
-	case err != nil && unavailable.ReasonOf(err) == unavailable.NotFetched:
+	case err != nil && unavailable.ReasonOf(err) != unavailable.Expired:
 		why = cause.CredentialNotFetched
 	case c.failing.Load():
 		why = cause.CredentialNotRenewed

@@ -12,6 +12,7 @@ const (
 	Expired    Reason = "has expired"
 	Unreadable Reason = "is missing, unreadable or invalid"
 	NotFetched Reason = "could not be fetched"
+	LoggedOut  Reason = "has no saved login"
 )
 
 type reasonError struct {

@@ -150,7 +150,11 @@ func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
 			command = kubectl + "delete clusterrolebinding,clusterrole " +
 				rbac.Name(r.Configuration, "kuberelay:"+u.Credential)
 		}
-		return []string{in + "update which users kuberelay may impersonate:" + indent + command, unbind(u.Impersonate.User)}
+		steps := []string{in + "update which users kuberelay may impersonate:" + indent + command}
+		if isImpersonated(r.Configuration, u.Cluster, u.Impersonate.User) {
+			return steps // other clients need that user's role bindings
+		}
+		return append(steps, unbind(u.Impersonate.User))
 	case u.Cluster == "" || inUse:
 		return nil
 	case u.File == "":
@@ -164,4 +168,11 @@ func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
 			deleteAccount("ADMIN", &setup.Account{Namespace: account.Namespace, Name: account.Name})}
 	}
 	return []string{valid + "Revoke it if its issuer can.", unbind(u.Stored.User)}
+}
+
+// isImpersonated reports whether some grant for a cluster impersonates a user.
+func isImpersonated(cfg *config.Configuration, cluster, user string) bool {
+	return slices.ContainsFunc(cfg.Clients, func(c config.Client) bool {
+		return slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Cluster == cluster && g.Impersonate.User == user })
+	})
 }

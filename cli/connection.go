@@ -32,11 +32,13 @@ type connection struct {
 	pinned  bool // every load uses the context of the first load
 	follows bool // a running proxy follows the kubeconfig
 	service bool // the process is a service of kuberelay autostart
+	servers bool // --servers is given
 	wraps   bool // under kuberelay run, whose command gets another kubeconfig
 
-	missing  atomic.Pointer[string] // see warnings
-	noServer atomic.Pointer[string] // see fallback
-	named    atomic.Bool            // some load has found a server other than client-go's default
+	missing   atomic.Pointer[string] // see warnings
+	noServer  atomic.Pointer[string] // see fallback
+	named     atomic.Bool            // some load has found a server other than client-go's default
+	ownServer atomic.Bool            // as named, but without the help of useServiceAccount
 
 	plainHTTP atomic.Bool // the last load found a server without TLS
 }
@@ -83,6 +85,7 @@ func (c *connection) promoteServer(servers []string) {
 	if len(servers) == 0 {
 		return
 	}
+	c.servers = true
 	first, invalid := config.ParseServer(servers[0])
 	_, err := c.load()
 	if _, current, _ := c.currentContext(); invalid == nil && err == nil && !c.named.Load() && current.Cluster == "" {
@@ -117,8 +120,11 @@ func (c *connection) load() (*rest.Config, error) {
 	noServer := ""
 	if fallback {
 		noServer = c.whyNoServer(kubeconfig)
+	} else {
+		c.ownServer.Store(true)
 	}
-	if noServer != "" && c.useServiceAccount(loaded, *overrides) {
+	// Whoever has named a server may mean another cluster than the pod's.
+	if noServer != "" && !c.servers && !c.ownServer.Load() && c.useServiceAccount(loaded, *overrides) {
 		fallback = false
 		noServer = ""
 	}

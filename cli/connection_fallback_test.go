@@ -31,7 +31,7 @@ func TestAKubeconfigWithoutAServerIsBlamedForLocalhost(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config")
 	for name, tc := range map[string]struct{ text, flag, want string }{
 		"an empty file":           {"", "", file + " is missing or has no contexts"},
-		"no current context":      {twoContexts, "", "has no current context: choose one with --context: prod"},
+		"no current context":      {twoContexts, "", "has no current context: choose one with --context (the contexts are: prod"},
 		"a misspelled cluster":    {twoContexts + "current-context: typo", "", `has no cluster "prdo", which its context "typo" names`},
 		"the same by --context":   {twoContexts, "--context=typo", `has no cluster "prdo"`},
 		"a cluster without a URL": {twoContexts, "--cluster=blank", `has no server for the cluster "blank"`},
@@ -106,5 +106,19 @@ func TestFlagsKeepAPodsServiceAccount(t *testing.T) {
 	}
 	if r, err := connectionWith(t, "--server=https://other.test", "--disable-compression").load(); err != nil || r.BearerToken != "" {
 		t.Errorf("another server gets the pod's token (%v)", err)
+	}
+	c := connectionWith(t, "--disable-compression")
+	c.promoteServer([]string{"https://other.test"})
+	if r, err := c.load(); err != nil || r.Host != "https://other.test" || r.BearerToken != "" {
+		t.Errorf("with --servers: %v, %v", r, err)
+	}
+	file := filepath.Join(t.TempDir(), "config")
+	c = connectionWith(t, "--disable-compression", "--kubeconfig="+file)
+	c.follows = true
+	for _, current := range []string{"prod", `""`} {
+		write(t, file, twoContexts+"current-context: "+current)
+		if r, err := c.load(); (err == nil) != (current == "prod") {
+			t.Errorf("a followed kubeconfig with the context %s: %v, %v", current, r, err)
+		}
 	}
 }

@@ -225,7 +225,9 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	} else if p.tty.device != "" {
 		if device, err := os.OpenFile(p.tty.device, os.O_WRONLY, 0); err == nil { // a process may have no controlling terminal
 			defer device.Close()
-			cmd.Stderr = device
+			if !subprocess.InBackground(device) {
+				cmd.Stderr = device
+			}
 		}
 	}
 	if interactive {

@@ -144,7 +144,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 // kubeconfig examines the connection and its user's credential.
 func (d *doctor) kubeconfig(ctx context.Context, f *findings, s *clusterState) {
 	if d.options.Fallback != "" { // nothing can be said about a user
-		f.warn("kubeconfig", "name a kubeconfig that leads to the cluster: --kubeconfig=FILE, or set KUBECONFIG", "%s", d.options.Fallback)
+		f.warn("kubeconfig", "name a context or a kubeconfig that leads to the cluster: --context=NAME, --kubeconfig=FILE, or set KUBECONFIG", "%s", d.options.Fallback)
 		return
 	}
 	switch e := s.endpoint; {

@@ -62,9 +62,9 @@ func chooseContext(k *api.Config, name, subject string) (string, error) {
 	case len(k.Contexts) == 0:
 		return "", fmt.Errorf("%s is missing or has no contexts: name one with which kubectl works", subject)
 	case name == "":
-		return "", fmt.Errorf("%s has no current context: choose one with --context: %.300s", subject, names)
+		return "", fmt.Errorf("%s has no current context: choose one with --context (the contexts are: %.300s)", subject, names)
 	case k.Contexts[name] == nil:
-		return "", fmt.Errorf("%s has no context %.100q: choose one with --context: %.300s", subject, name, names)
+		return "", fmt.Errorf("%s has no context %.100q: choose one with --context (the contexts are: %.300s)", subject, name, names)
 	}
 	return name, nil
 }

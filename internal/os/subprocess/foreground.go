@@ -77,3 +77,7 @@ func TerminalTaken() bool {
 	command := foreground.Load()
 	return command != nil && leftGroup(command)
 }
+
+// InBackground reports whether this process is a background job of a terminal, so that nobody expects its messages
+// there. It is not while the command of [Foreground] has taken the terminal.
+func InBackground(terminal *os.File) bool { return inBackground(terminal) && !TerminalTaken() }

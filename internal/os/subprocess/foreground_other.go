@@ -22,3 +22,5 @@ func Interrupt() {}
 func passSignals(context.Context, *os.Process, <-chan os.Signal) {}
 
 func leftGroup(*os.Process) bool { return false }
+
+func inBackground(*os.File) bool { return false }

@@ -54,6 +54,12 @@ func leftGroup(command *os.Process) bool {
 	return err == nil && theirs != ours
 }
 
+func inBackground(terminal *os.File) bool {
+	group, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
+	ours, _ := unix.Getpgid(0) // this process exists
+	return err == nil && group != ours
+}
+
 // A witness shows whether a signal was sent to the whole process group or to this process alone,
 // which package os/signal does not say. The witness is a cat process in the group. A signal for the
 // group kills it, so it echoes a byte only if there was none.

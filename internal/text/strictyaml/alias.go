@@ -29,6 +29,7 @@ func (s *size) add(other size) {
 type expansion struct {
 	anchors map[*yaml.Node]expanded // those whose end has been reached
 	aliased size
+	merged  int // the keys and values that merges have copied, which nested ones multiply without any alias
 }
 
 // expanded is a node without aliases and merge keys.
@@ -65,7 +66,7 @@ func (e *expansion) node(n *yaml.Node) (expanded, *Problem) {
 	}
 	if n.Kind == yaml.MappingNode {
 		var problem *Problem
-		if result.node, problem = merge(result.node); problem != nil {
+		if result.node, problem = e.merge(result.node); problem != nil {
 			return result, problem
 		}
 	}
@@ -97,7 +98,7 @@ func IsMergeKey(key *yaml.Node) bool { return key.Tag == mergeTag && key.Value =
 
 // merge replaces the merge key of a mapping with the fields that it provides. As https://yaml.org/type/merge.html
 // specifies, the mapping's own fields win, and then those of the earlier merged mapping.
-func merge(n *yaml.Node) (*yaml.Node, *Problem) {
+func (e *expansion) merge(n *yaml.Node) (*yaml.Node, *Problem) {
 	at := -1
 	for i := 0; i < len(n.Content); i += 2 {
 		if !IsMergeKey(n.Content[i]) {
@@ -128,6 +129,9 @@ func merge(n *yaml.Node) (*yaml.Node, *Problem) {
 				content = append(content, key, source.Content[i+1])
 			}
 		}
+	}
+	if e.merged += len(content) - len(own); e.merged > maxAliased {
+		return nil, problemAt(n.Content[at], errTooManyAliases)
 	}
 	return withContent(n, content), nil
 }

@@ -147,3 +147,14 @@ func TestAListCanStandForAField(t *testing.T) {
 		t.Errorf("DecodeWithList() = %v, with the tags %q", err, got.Tags)
 	}
 }
+
+func TestNestedMergesCountTowardsTheLimit(t *testing.T) {
+	var keys strings.Builder
+	for i := range 5000 {
+		fmt.Fprintf(&keys, "k%d: 1, ", i)
+	}
+	nested := strings.Repeat("{<<: ", 200) + "{" + keys.String() + "}" + strings.Repeat("}", 200)
+	if _, err := strictyaml.Decode([]byte(nested), &menu{}); !strings.Contains(text(err), "more than 1000000 keys and values") {
+		t.Errorf("Decode() = %.300v", err)
+	}
+}

@@ -1,9 +1,11 @@
 package gossip
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 )
@@ -122,6 +124,24 @@ func TestFactsOfARestartedNodeReplaceTheOldOnes(t *testing.T) {
 			})
 		}))
 	}
+}
+
+func TestAConflictOfNamesIsCountedOnlyAsOftenAsItIsSeen(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		witness := start(t)
+		start(t, named("twin"), peersOf(witness))
+		within(t, 3*time.Second, "the first twin", func() bool { return witness.peer("twin").State == PeerAlive })
+		renamed := start(t, named("renamed"), peersOf(witness)) // it has the address at which the second twin was seen
+		at := func(n *node) *memberlist.Node {
+			address := netip.MustParseAddrPort(n.Addr().String())
+			return &memberlist.Node{Name: "twin", Addr: address.Addr().AsSlice(), Port: address.Port()}
+		}
+		witness.endpoint.delegate.NotifyConflict(at(renamed), at(renamed))
+		pass(time.Minute)
+		if n := witness.metric("name_conflicts_total", ""); n != 1 {
+			t.Errorf("it was counted %v times", n)
+		}
+	})
 }
 
 func TestTwoNodesWithTheSameNameAreReported(t *testing.T) {

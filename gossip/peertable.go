@@ -51,6 +51,7 @@ type nameConflict struct {
 	address  string
 	existing string // the address of the node that had the name first
 	seen     time.Time
+	reported bool
 }
 
 // nameConflictTTL is how long a conflict of names is shown after it was last seen.

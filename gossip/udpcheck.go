@@ -93,7 +93,12 @@ func (c udpCheck) checkConflicts(ctx context.Context, beat *stall.Beat) {
 				*stored = nameConflict{}
 			}
 			c.known.mu.Unlock()
+		case conflict.reported:
+			// Both nodes have responded since it was last seen. One may have another name by now.
 		case name == c.known.name || !isGone(conflict.existing):
+			c.known.mu.Lock()
+			stored.reported = true
+			c.known.mu.Unlock()
 			c.conflict(name, conflict)
 		}
 	}

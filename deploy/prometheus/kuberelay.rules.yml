@@ -179,7 +179,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: Only one API server of cluster {{ $labels.cluster }} is left, as seen from {{ $labels.instance }}.
-      description: For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage.
+      description: For 10 minutes, all others have failed their health checks, or have had an open circuit breaker. The next failure is an outage.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy
   - alert: KuberelayUpstreamDown
     expr: |

@@ -250,7 +250,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
       exp_annotations:
         summary: "Only one API server of cluster prod is left, as seen from bastion-1:9801."
-        description: "For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage."
+        description: "For 10 minutes, all others have failed their health checks, or have had an open circuit breaker. The next failure is an outage."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy"
   - {eval_time: 10m, alertname: KuberelayUpstreamDown, exp_alerts: []}
   - eval_time: 12m
@@ -414,7 +414,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
       exp_annotations:
         summary: "Only one API server of cluster prod is left, as seen from bastion-1:9801."
-        description: "For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage."
+        description: "For 10 minutes, all others have failed their health checks, or have had an open circuit breaker. The next failure is an outage."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy"
 - name: the last usable API server has an open breaker too
   interval: 1m
@@ -431,7 +431,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
       exp_annotations:
         summary: "Only one API server of cluster prod is left, as seen from bastion-1:9801."
-        description: "For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage."
+        description: "For 10 minutes, all others have failed their health checks, or have had an open circuit breaker. The next failure is an outage."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy"
 - name: a breaker was open for a minute
   interval: 1m

@@ -37,6 +37,8 @@ const (
 
 	CertificateNotYetValid Cause = "certificate-not-yet-valid"
 	CertificateCAExpired   Cause = "certificate-ca-expired"
+	// CertificateDue is only a finding of doctor: the certificate still works.
+	CertificateDue Cause = "certificate-due"
 )
 
 // The API server responds, but cannot serve.
@@ -176,9 +178,9 @@ func Main(causes []Cause) Cause {
 }
 
 // OfLoss returns the cause whose remedy applies to a cluster that is served, but has lost the upstreams with the given
-// causes. One that responds has to be repaired, not restored or removed.
+// causes. One that responds has to be repaired, not restored or removed. One behind an egress proxy may be running.
 func OfLoss(causes []Cause) Cause {
-	if main := Main(causes); !main.Serves() && !main.Unanswered() {
+	if main := Main(causes); !main.Serves() && !main.Unanswered() || main == EgressProxy {
 		return main
 	}
 	return LostUpstream

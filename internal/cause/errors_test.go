@@ -46,7 +46,7 @@ func TestTheCauseOfAnError(t *testing.T) {
 }
 
 func TestOnlyAnUpstreamThatDoesNotRespondHasToBeRestored(t *testing.T) {
-	for why, want := range map[Cause]Cause{ClosedPort: LostUpstream, HostCutOff: HostCutOff, FailsRequests: FailsRequests} {
+	for why, want := range map[Cause]Cause{ClosedPort: LostUpstream, EgressProxy: EgressProxy, HostCutOff: HostCutOff, FailsRequests: FailsRequests} {
 		if got := OfLoss([]Cause{why}); got != want {
 			t.Errorf("%s: got %s, want %s", why, got, want)
 		}

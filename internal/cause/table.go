@@ -57,7 +57,8 @@ var table = map[Cause]entry{
 	Reset: {unanswered: true, remedy: seeServerLog + ", and check any load balancer in front of it", viaHosts: askAboutHost},
 	EgressProxy: {
 		unanswered: true,
-		remedy:     "check the egress proxy in proxy-url or HTTPS_PROXY, and that it can reach the server: the proxy's log says why not",
+		remedy: "check the egress proxy in proxy-url or HTTPS_PROXY, and that the server is running: the proxy's log says what fails. " +
+			"To reach a server directly, add it to NO_PROXY",
 	},
 	EgressProxyCertificate: {
 		unanswered: true,
@@ -72,6 +73,10 @@ var table = map[Cause]entry{
 	CertificateExpired: {
 		remedy:   "renew it on the server (kubeadm certs renew all), and check both clocks",
 		viaHosts: "check your clock, and then ask kuberelay's operator to renew that host's certificate",
+	},
+	CertificateDue: {
+		severity: Warning, remedy: "renew it: kubeadm certs renew all, or the usual way for this cluster",
+		viaHosts: "ask kuberelay's operator to renew that host's certificate",
 	},
 	CertificateNotYetValid: {remedy: "check this host's clock, and that of the machine that issued the certificate"},
 	CertificateCAExpired: {

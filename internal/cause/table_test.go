@@ -44,7 +44,7 @@ func TestEachCauseHasARowAndIsInTheManual(t *testing.T) {
 		if row, found := table[c]; !found || (row.remedy == "") != (row.severity == Normal) {
 			t.Errorf("%s: %+v, want a remedy unless it is normal", c, row)
 		}
-		inStatus := !slices.Contains([]Cause{FailsRequests, UnauthorizedHere, Forbidden, LostUpstream, OnlyKnownServer}, c)
+		inStatus := !slices.Contains([]Cause{FailsRequests, UnauthorizedHere, Forbidden, LostUpstream, OnlyKnownServer, CertificateDue}, c)
 		if strings.Contains(string(manual), "`"+string(c)+"`") != inStatus {
 			t.Errorf("%s belongs in docs/status.md: %t", c, inStatus)
 		}

@@ -235,7 +235,7 @@ func (d *doctor) certificate(f *findings, s *clusterState, target *server, state
 		verified = "is not verified"
 	}
 	if dates.IsDue(d.now()) {
-		f.warn("tls", d.remedy(s, cause.CertificateExpired), "the certificate of %s %s, and %s", target.id, verified, d.until(expires))
+		f.warn("tls", d.remedy(s, cause.CertificateDue), "the certificate of %s %s, and %s", target.id, verified, d.until(expires))
 		return
 	}
 	f.ok("tls", "its certificate %s, and %s", verified, d.until(expires))

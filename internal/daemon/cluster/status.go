@@ -135,12 +135,12 @@ func (c *Cluster) onlyKnownServerHint() string {
 // upstreamNoun returns what messages call an upstream of the cluster.
 func (c *Cluster) upstreamNoun() string { return hosts.UpstreamNoun(c.viaHosts()) }
 
-// viaHosts reports whether the kubeconfig leads to kuberelay hosts. A list of hosts shows that even while all
+// viaHosts reports whether messages call the upstreams kuberelay hosts. Requests and probes depend only on hasHosts.
+func (c *Cluster) viaHosts() bool { return c.hosts.serverIsListed.Load() || c.hasHosts() }
+
+// hasHosts reports whether the kubeconfig leads to kuberelay hosts. A list of hosts shows that even while all
 // of them are down.
-func (c *Cluster) viaHosts() bool {
-	if c.hosts.serverIsListed.Load() {
-		return true
-	}
+func (c *Cluster) hasHosts() bool {
 	for id, m := range c.members.all() {
 		if m.advertised {
 			return true

@@ -45,6 +45,9 @@ func outages(clusters []admin.ClusterStatus) string {
 func served(clusters []admin.ClusterStatus) string {
 	ready, total, noun := CountServers(clusters)
 	text := fmt.Sprintf("%d of %s ready, ", ready, message.Count(total, noun))
+	if n := countDrained(clusters); n > 0 {
+		text += fmt.Sprintf("%d drained, ", n)
+	}
 	if len(clusters) == 1 {
 		text += "the cluster is served"
 	} else {
@@ -120,6 +123,18 @@ func CountServers(clusters []admin.ClusterStatus) (ready, total int, noun string
 		return ready, total, "upstream"
 	}
 	return ready, total, hosts.UpstreamNoun(viaHosts > 0)
+}
+
+// countDrained counts the servers that are not ready only because they are drained. They serve if the others fail.
+func countDrained(clusters []admin.ClusterStatus) (n int) {
+	for _, c := range clusters {
+		for _, u := range c.Upstreams {
+			if !u.Alias && u.Through == "" && (u.Draining && servesByAnyRoute(c, u) || causeOf(u) == cause.HostDrained) {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 func servesByAnyRoute(c admin.ClusterStatus, server admin.UpstreamStatus) bool {

@@ -43,6 +43,8 @@ func TestTheSummary(t *testing.T) {
 		"3 of 4 API servers ready, all 2 clusters are served, but prod has lost failover": status(lost, two),
 		"2 of 4 API servers ready, all 2 clusters are served, but 2 have lost failover":   status(lost, lost),
 
+		"1 of 2 API servers ready, 1 drained, the cluster is served, with failover": status(cluster(true, upstreams{ready, {State: "READY", Draining: true}})),
+
 		"3 of 3 API servers ready, the cluster is served, with failover": status(cluster(true, upstreams{probedAnonymously, ready, ready})),
 
 		"4 of 4 API servers ready, all 2 clusters are served, with failover": refusedReload,

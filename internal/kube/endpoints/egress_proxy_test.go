@@ -46,6 +46,9 @@ func TestAnEgressProxyThatPreventsFailoverIsNamed(t *testing.T) {
 			t.Errorf("%s: got %+v, want the remedy %q, lost: %t", name, v, c.remedy, c.lost)
 		}
 	}
+	if v := listed(Address{ID: first}, refused(second)).Verdict(); !strings.Contains(v.Warning, "1 of 2") || !strings.HasPrefix(v.Remedy, "restore") {
+		t.Errorf("a server that may be dead is blamed on the proxy alone: %+v", v)
+	}
 	if !byFlags.ArePrivate() {
 		t.Error("behind a load balancer, the refused servers count as failed")
 	}

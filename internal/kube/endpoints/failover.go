@@ -88,6 +88,10 @@ func (f Failover) Verdict() Verdict {
 	case f.onlyProxyPrevents():
 		v.Warning = "no failover: the egress proxy does not connect to the other " + noun + "s, which NO_PROXY does not cover"
 		v.Remedy = f.proxyRemedy()
+		if v.Lost { // a proxy responds in the same way if the servers are dead
+			v.Warning = fmt.Sprintf("no failover: 1 of %d %ss is usable. The others have failed, or the egress proxy does not connect to them", total, noun)
+			v.Remedy = "restore them. If they are running, " + v.Remedy
+		}
 		v.Line = v.Warning + ". To fix that, " + v.Remedy
 	case usable == 1 && total > 1:
 		v.Line = fmt.Sprintf("no failover: 1 of %d %ss is usable. The next failure is an outage", total, noun)
@@ -99,9 +103,9 @@ func (f Failover) Verdict() Verdict {
 }
 
 // ArePrivate reports whether the discovered servers can be reached only through the kubeconfig's server, as is normal
-// on a managed cluster: that server is not among them, and none of them has ever responded.
+// on a managed cluster: that server is not among them, and no listed address has ever responded.
 func (f Failover) ArePrivate() bool {
-	responding := f.count(func(a Address) bool { return a.Discovered && (a.Responded || !a.Cause.Unanswered()) })
+	responding := f.count(func(a Address) bool { return (a.Discovered || f.lists(a)) && (a.Responded || !a.Cause.Unanswered()) })
 	return f.Discovery != Hosts && !f.PrimaryListed && responding == 0
 }
 

@@ -36,6 +36,9 @@ func TestTheVerdictOnFailover(t *testing.T) {
 		"a dead server behind a load balancer": {
 			Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, a, with(b, cause.ClosedPort)}}, "1 of 2 API servers", true,
 		},
+		"a dead server beside a named one": {
+			Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, {ID: "a"}, with(b, cause.ClosedPort)}}, "failover between 2 addresses", true,
+		},
 		"a dead second node": {
 			Failover{Discovery: Listed, Listed: nodes, PrimaryListed: true, Addresses: addresses{{ID: "a"}, with(b, cause.ClosedPort)}},
 			"1 of 2 API servers", true,
@@ -56,7 +59,7 @@ func TestTheVerdictOnFailover(t *testing.T) {
 		if !strings.Contains(v.Line, c.line) || v.Lost != c.lost || v.Available != available || available == strings.HasPrefix(v.Line, "no failover") {
 			t.Errorf("%s: got %+v, want %q, lost: %t", name, v, c.line, c.lost)
 		}
-		if v.FailoverLost() != c.lost || v.Hint == "" || strings.Contains(v.Hint, "nothing is needed") {
+		if v.FailoverLost() != (c.lost && !available) || v.Hint == "" || strings.Contains(v.Hint, "nothing is needed") {
 			t.Errorf("%s: failover is lost: %t; a 503 says %q", name, v.FailoverLost(), v.Hint)
 		}
 	}

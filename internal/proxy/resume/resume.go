@@ -41,7 +41,7 @@ type search struct {
 	from     string   // the upstream that was lost
 	avoid    []string // upstreams that are asked again only when there is no other one
 	rejected int      // how many responses were unsuitable for the stream
-	refused  int      // how many of those had a 4xx status
+	gone     bool     // one of those was a 404, or another 4xx from the upstream that was lost
 	asked    bool     // some API server was asked for the stream
 }
 
@@ -109,7 +109,7 @@ func (q *search) findUpstream(deadline time.Time) (result string) {
 			// The client has received its 200, but the stream has no position to resume from. If
 			// the stream started again any later, it could miss events.
 			return resumeImpossible
-		case q.refused == MaxRejected && q.endedCleanly():
+		case q.rejected == MaxRejected && q.gone && q.endedCleanly():
 			// No server has failed. The resource is gone, or the client may no longer watch it.
 			return resumeImpossible
 		case q.rejected == MaxRejected, q.client.control.Ending() != nil, !sleep(ctx, pause), !q.awaitTurn(ctx):
@@ -236,9 +236,7 @@ func (q *search) reject(ctx context.Context, resp *http.Response) {
 	}
 	if !forward.Transient(code) {
 		q.rejected++
-		if code/100 == 4 {
-			q.refused++
-		}
+		q.gone = q.gone || code == http.StatusNotFound || code/100 == 4 && at == q.from
 	}
 	if code == http.StatusUnauthorized || code == http.StatusForbidden {
 		q.refusal = new(answer.WatchRefused(code))

@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -65,6 +67,27 @@ func TestAWatchThatEndsAsItWouldDirectlyHasNotFailed(t *testing.T) {
 			t.Errorf("counted as %q", got)
 		}
 	})
+}
+
+func TestAWatchThatOnlyAnotherServerRefusesHasFailed(t *testing.T) {
+	t.Parallel()
+	const event = `{"type":"ADDED","object":{"metadata":{"resourceVersion":"7"}}}` + "\n"
+	s := testdaemon.NewStreams(t, 2)
+	var first atomic.Pointer[fakeapi.Server]
+	for _, server := range s.Servers {
+		server.Handle(testdaemon.PodWatches, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case first.CompareAndSwap(nil, server):
+				testdaemon.AnswerWith(http.StatusOK, event).ServeHTTP(w, r)
+			case first.Load() == server: // it has stopped
+				fakeapi.Hangup().ServeHTTP(w, r)
+			default:
+				testdaemon.AnswerWith(http.StatusForbidden, "{}").ServeHTTP(w, r)
+			}
+		}))
+	}
+	s.Read(s.Open(testdaemon.AllPods+"?watch=1&resourceVersion=5"), event)
+	s.WantResumes("ended failed")
 }
 
 func TestAStreamThatIsNeverResumedIsCountedWhenItBreaks(t *testing.T) {

@@ -52,7 +52,8 @@ func TestConcurrentUse(t *testing.T) {
 			var found atomic.Int64
 			for g := range 8 {
 				work.Go(func() {
-					for n := range 1000 {
+					// While the meddlers have left no member usable, picks find nothing.
+					for n := 0; n < 1000 || (n < 1_000_000 && found.Load() < 1000); n++ {
 						r := Request{Key: fmt.Sprint(n % 10), Kind: Kind((n + g) % 5)}
 						for {
 							a, ok := p.Pick(r)

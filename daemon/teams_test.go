@@ -81,7 +81,7 @@ func TestARevocationShowsUnderThePersonsOtherName(t *testing.T) {
 	if !revoked("data/ann", true)(r.Daemon.Status()) {
 		t.Error("the status does not show her as revoked")
 	}
-	if err := r.Daemon.Unrevoke("data/ann"); err == nil || !strings.Contains(err.Error(), "kuberelay revoke dev/ann --lift") {
+	if err := r.Daemon.Unrevoke("data/ann"); err == nil || !strings.Contains(err.Error(), "because dev/ann is revoked: repeat the command with that name") {
 		t.Errorf("lifting her other name: %v", err)
 	}
 

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -63,9 +64,9 @@ var layoutGroups = []struct {
 	told: noFailover, advice: forbiddenAdvice, killed: losesUntilMoved, dropped: losesOneWrite,
 }, {
 	name: "an authenticating proxy (Rancher)", user: clusterAdmin, build: (*layoutNetwork).authenticatingProxy,
-	told: noFailover, advice: []string{"is a proxy", "Nothing is needed"}, killed: losesUntilMoved, dropped: losesUntilMoved,
+	told: noFailover, advice: []string{"is a proxy", "failover is up to that proxy"}, killed: losesUntilMoved, dropped: losesUntilMoved,
 }, {
-	name: "one node, with per-node certificates (MicroK8s, RKE2)", user: clusterAdmin, build: (*layoutNetwork).firstNode,
+	name: "one node, with per-node certificates (k0s, MicroK8s, RKE2)", user: clusterAdmin, build: (*layoutNetwork).firstNode,
 	told: "failover between 2 API servers", killed: losesNothing, dropped: losesOneWrite, restarts: true,
 }}}, {name: "shared names", sharedNames: true, layouts: []layout{{
 	name: "one node, with all nodes in each certificate (k3s)", user: clusterAdmin, build: (*layoutNetwork).firstNode,
@@ -138,7 +139,8 @@ func TestLayoutsAreThoseOfTheManual(t *testing.T) {
 			fmt.Fprintf(&rows, "| %s | %s | `%s` | %s | %s |\n", l.name, l.user, l.told, l.killed, l.dropped)
 		}
 	}
-	if !strings.Contains(string(page), "---|\n"+rows.String()+"\n") {
-		t.Errorf("docs/failover.md needs a table with exactly these rows:\n%s", &rows)
+	measured := regexp.MustCompile(`.*not measured \|\n`).ReplaceAllString(string(page), "")
+	if !strings.Contains(measured, "---|\n"+rows.String()+"\n") {
+		t.Errorf("docs/failover.md needs a table with exactly these measured rows:\n%s", &rows)
 	}
 }

@@ -78,6 +78,7 @@ var table = []struct {
 		before: canned(answer.Forbidden("Context", `kuberelay run serves only the context "dev": for this one, use kuberelay run --context=prod`)),
 	},
 	{name: "--as", refusal: "Impersonation", want: `may not impersonate the user "root"; leave out --as`, kubectl: "get pods --as=root"},
+	{name: "--as-uid", refusal: "UnsupportedImpersonation", want: "leave out --as-uid and --as-user-extra", kubectl: "get pods --as=root --as-uid=7"},
 	{
 		name: "a cluster that ignores impersonation", refusal: "Impersonation in ignored_impersonation.go", want: "the cluster ignores impersonation",
 		before: canned(admission.IgnoredImpersonation),

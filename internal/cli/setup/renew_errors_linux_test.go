@@ -47,7 +47,7 @@ func TestRenewExplainsAnUnusableKubeconfig(t *testing.T) {
 	for _, h := range []*host{withAccount, withOwnCredentials} {
 		path := h.kubeconfigOf(t, api.AuthInfo{Token: "ann-canary"}, otherCA)
 		h.wantRenewError(t, path, "", path, h.api.URL, "rotation", "both the old and the new CA")
-		h.wantRenewError(t, path, "typo", path, `no context "typo"`, "--context: c")
+		h.wantRenewError(t, path, "typo", path, `no context "typo"`, "--context (the contexts are: c)")
 		h.wantRenewError(t, path+"-missing", "", path+"-missing", "cannot read", "--kubeconfig")
 		h.wantRenewError(t, h.root, "", h.root, "is a directory", "--kubeconfig")
 

@@ -61,7 +61,7 @@ func TestAnOldFailureOfAUsersPluginIsStale(t *testing.T) {
 func TestARefusalEndsWhenTheHealthChecksRecover(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 1)
-	c := run(t, all, frequentProbes)
+	c := run(t, all, frequentProbes, func(o *Options) { o.Personal = true }, withUser(func(k *rest.Config) { k.BearerToken = "ann" }))
 	c.awaitState(all[0].Addr, "READY")
 	all[0].Handle("/readyz", fakeapi.Text(http.StatusUnauthorized, ""))
 	all[0].RequireToken("another")
@@ -69,7 +69,7 @@ func TestARefusalEndsWhenTheHealthChecksRecover(t *testing.T) {
 		t.Fatalf("the request got %d, %v", code, err)
 	}
 	c.awaitState(all[0].Addr, "MISCONFIGURED")
-	all[0].RequireToken("")
+	all[0].RequireToken()
 	all[0].Handle("/readyz", fakeapi.Text(http.StatusOK, "ok"))
 	c.awaitState(all[0].Addr, "READY")
 	if c.CredentialState().Refused {

@@ -283,3 +283,15 @@ func (s *service) watchWidgets(p *testdaemon.Relay) (next func(name string), res
 			return strings.TrimSpace(string(text))
 		}
 }
+
+func TestAProxyDoesNotCallItsOnlyHostAnAPIServer(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	dead := s.isolated("a", 1)
+	kill(dead.Relay)
+	p := s.proxy(s.laptop(dead, dead))
+	awaitHost(p, dead, "DOWN", "")
+	if got := p.Do(http.MethodGet, testdaemon.Pods+"/p", ""); !strings.Contains(got.Body, "no kuberelay host of the cluster can be used") {
+		t.Errorf("%d %s", got.Code, got.Body)
+	}
+}

@@ -197,6 +197,7 @@ func New(o Options) (*Cluster, error) {
 	c.route = newRoute(c)
 	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
 	forward.SetViaHosts(c.route, c.hasHosts)
+	forward.SetNamesHosts(c.route, c.viaHosts)
 	forward.SetRefusesOwn(c.route, func(id string) bool { return c.member(id).reportedState(health.Ready) != health.Ready })
 	forward.SetCompresses(c.route, func() bool { return !c.kubeconfig.Endpoint().DisableCompression })
 	forward.SetProbeHooks(c.route, forward.ProbeHooks{AwaitBeforeSession: c.awaitHostAfterIdleMode, AwaitFirst: c.awaitFirstProbes})

@@ -95,6 +95,7 @@ type Cluster struct {
 	keepsStreams  func(upstream string) bool
 	refusesOwn    func(upstream string) bool // see [SetRefusesOwn]
 	viaHosts      func() bool                // see [SetViaHosts]
+	namesHosts    func() bool                // see [SetNamesHosts]
 	compresses    func() bool                // see [SetCompresses]
 	probes        ProbeHooks
 }
@@ -104,12 +105,16 @@ type Cluster struct {
 func SetKeepsStreams(c *Cluster, keeps func(upstream string) bool) { c.keepsStreams = keeps }
 
 // SetViaHosts gives c a function that reports whether its upstreams are kuberelay hosts, even while all are down.
-// Without it, messages call them API servers. Call it before the first request.
+// Call it before the first request.
 func SetViaHosts(c *Cluster, viaHosts func() bool) { c.viaHosts = viaHosts }
+
+// SetNamesHosts gives c a function that reports whether messages call its upstreams kuberelay hosts.
+// Without it, they call them API servers. Call it before the first request.
+func SetNamesHosts(c *Cluster, namesHosts func() bool) { c.namesHosts = namesHosts }
 
 // noUpstream returns the response to a request for which no upstream can be used.
 func (c *Cluster) noUpstream(detail string) answer.Status {
-	if c.viaHosts != nil && c.viaHosts() {
+	if c.namesHosts != nil && c.namesHosts() {
 		return answer.NoHost(detail)
 	}
 	return answer.NoUpstream(detail)

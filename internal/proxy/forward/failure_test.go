@@ -38,7 +38,7 @@ func TestRetryAfterIsLeftOutWhereWaitingCannotHelp(t *testing.T) {
 
 func TestAnOutageOfHostsDoesNotCallThemAPIServers(t *testing.T) {
 	cluster := &Cluster{Pool: poolOf()}
-	SetViaHosts(cluster, func() bool { return true })
+	SetNamesHosts(cluster, func() bool { return true })
 	const want = "no kuberelay host of the cluster can be used: all are down"
 	if got := cluster.unavailable(ErrNoUpstream).Answer.Message; got != want {
 		t.Errorf("got %q, want %q", got, want)

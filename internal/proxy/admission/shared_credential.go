@@ -31,20 +31,22 @@ func (c *Caller) credentials() forward.Credentials {
 }
 
 // LeaseAt returns the current lease, which may be newer than the request's if the request was held.
-// The lease is not sent to a cluster other than the one that issued it. It is not used over plain
-// HTTP either, where the credential would be omitted and the request would be anonymous.
 func (s shared) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease, error) {
-	lease, err := s.Credentials().Lease(ctx)
+	return leaseAt(ctx, u, s.Credentials(), s.Caller.Grant.KubeconfigUser)
+}
+
+// leaseAt returns the current lease of a credential, if the upstream may get it.
+func leaseAt(ctx context.Context, u *upstream.Upstream, of forward.Credentials, own bool) (*auth.Lease, error) {
+	lease, err := of.Lease(ctx)
 	if err != nil {
 		return nil, err
 	}
-	own := s.Caller.Grant.KubeconfigUser
-	b := lease.Bound()
+	outdated, insecure := forward.CheckTarget(u, lease, own)
 	switch {
-	case own && lease.EndpointGeneration() != u.Generation, b.Cluster == u.Cluster && b.Generation != u.Generation:
-		return nil, forward.TryAnotherError{Err: forward.ErrGeneration}
-	case !own && u.URL.Scheme == "http" && lease.Confidential():
-		return nil, forward.ErrPlainHTTP
+	case outdated != nil:
+		return nil, forward.TryAnotherError{Err: outdated}
+	case insecure != nil:
+		return nil, insecure
 	}
 	return lease, nil
 }

@@ -102,21 +102,12 @@ func (s single) servedBy(l *Listener) bool {
 
 func (s single) Credentials() forward.Credentials { return s.Cluster.Credentials }
 
-// LeaseAt makes sure that the lease and the upstream belong to the same generation of connection
-// parameters. After a kubeconfig was switched to another cluster, neither cluster may get the
-// other's credential.
+// LeaseAt returns the request's lease if the upstream may get it, and otherwise the current one.
 func (s single) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease, error) {
-	if s.Lease != nil && s.Lease.EndpointGeneration() == u.Generation {
+	if s.Lease != nil && cmp.Or(forward.CheckTarget(u, s.Lease, true)) == nil {
 		return s.Lease, nil
 	}
-	lease, err := s.Cluster.Credentials.Lease(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if lease.EndpointGeneration() != u.Generation {
-		return nil, forward.TryAnotherError{Err: forward.ErrGeneration}
-	}
-	return lease, nil
+	return leaseAt(ctx, u, s.Cluster.Credentials, true)
 }
 
 func (single) Connections(u *upstream.Upstream) *upstream.Connections { return u.Own() }

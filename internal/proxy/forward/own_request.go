@@ -250,20 +250,4 @@ func newGet(u *upstream.Upstream, target string, h http.Header) *httpclient.Requ
 	return &httpclient.Request{Method: http.MethodGet, Target: target, Host: u.URL.Host, Header: h, Echo: answer.AuditIDHeader}
 }
 
-// connectionsFor returns the connections to an upstream over which a lease may be sent. own is true
-// if the lease belongs to the cluster's own credential.
-func connectionsFor(u *upstream.Upstream, lease *auth.Lease, own bool) (*upstream.Connections, error) {
-	switch {
-	case own && lease.EndpointGeneration() != u.Generation:
-		return nil, ErrGeneration
-	case own:
-		return u.Own(), nil
-	case u.URL.Scheme == "http" && lease.Confidential():
-		return nil, ErrPlainHTTP
-	case lease.Bound().Cluster == u.Cluster && lease.Bound().Generation != u.Generation:
-		return nil, ErrGeneration
-	}
-	return u.For(lease), nil
-}
-
 var errTooLarge = errors.New("answer exceeds 16 MiB")

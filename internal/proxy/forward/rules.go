@@ -2,7 +2,6 @@ package forward
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 
@@ -54,12 +53,6 @@ type TryAnotherError struct{ Err error }
 func (e TryAnotherError) Error() string { return e.Err.Error() }
 
 func (e TryAnotherError) Unwrap() error { return e.Err }
-
-// The reasons why a credential is not sent to an upstream.
-var (
-	ErrGeneration = errors.New("the connection parameters have just changed")
-	ErrPlainHTTP  = errors.New("the API server is reached over plain HTTP")
-)
 
 // Reviewer makes the decisions that depend on a request's body or on the cluster's response.
 type Reviewer interface {

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/proxyheader"
 	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -180,7 +181,7 @@ func (s *Server) Start(ctx context.Context) error {
 	if s.listener != nil {
 		return errors.New("admin server: already started")
 	}
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.address)
+	l, err := listen.TCP(ctx, s.address)
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.options.Source, err)
 	}

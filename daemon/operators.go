@@ -26,8 +26,9 @@ type operators struct {
 var adminWatchGuard = guard.At("admin server watch")
 
 func (o *operators) start(ctx context.Context) error {
+	serving := listen.WithNetwork(o.life.ctx, listen.NetworkOf(ctx))
 	if o.admin != nil {
-		if err := o.admin.Start(o.life.ctx); err != nil {
+		if err := o.admin.Start(serving); err != nil {
 			return err
 		}
 		adminWatchGuard.GoLoopIn(o.life.ctx, &o.life.work, func() { o.watchAdmin(o.admin) })
@@ -37,7 +38,7 @@ func (o *operators) start(ctx context.Context) error {
 		}
 	}
 	if o.scraped != nil {
-		if err := o.scraped.Start(o.life.ctx); err != nil {
+		if err := o.scraped.Start(serving); err != nil {
 			return err
 		}
 		adminWatchGuard.GoLoopIn(o.life.ctx, &o.life.work, func() { o.watchAdmin(o.scraped) })

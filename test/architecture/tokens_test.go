@@ -9,12 +9,15 @@ import (
 
 func TestCodeIsFinished(t *testing.T) {
 	for _, s := range goFiles(t) {
-		synctest := slices.ContainsFunc(s.file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == `"testing/synctest"` })
+		synctest := slices.ContainsFunc(s.file.Imports, func(i *ast.ImportSpec) bool {
+			return i.Path.Value == `"testing/synctest"` || strings.HasSuffix(i.Path.Value, `/testnet"`)
+		})
 		ast.Inspect(s.file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.CallExpr:
 				switch callee := call(n); {
 				case callee == "panic" && s.pkg == "internal/testing/incident": // net/http has no other way to abort a response
+				case callee == "panic" && s.pkg == "internal/testing/testnet": // ends a stuck test, as go test -timeout does
 				case callee == "panic" && !s.test && s.pkg != "internal/run/guard" && s.pkg != "internal/testing/pki": // both do so for tests
 					t.Errorf("%s: product code returns errors, it does not panic", s.at(n.Pos()))
 				case callee == "time.Sleep" && s.test && !synctest:

@@ -32,7 +32,7 @@ func (w *hostFirewall) block(rule firewallRule) {
 	w.rule.Store(&rule)
 	for _, l := range w.matching(&rule) {
 		if rule.drops {
-			l.update(func() { l.muted = true })
+			l.Update(func() { l.muted = true })
 			time.AfterFunc(kernelGiveUp, l.giveUp)
 		} else {
 			l.fail(syscall.ECONNRESET)

@@ -6,25 +6,23 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"net"
-	"os"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // The ends of a link.
 const (
-	client = iota
-	server
+	client = testnet.Client
+	server = testnet.Server
 )
 
 const (
-	window       = 256 << 10        // unread bytes at which a writer blocks
-	slowWindow   = 5 << 20          // the same before a slow link, where the kernel's buffers grow
+	slowWindow   = 5 << 20          // the window before a slow link, where the kernel's buffers grow
 	kernelGiveUp = 15 * time.Second // without an acknowledgement: TCP_USER_TIMEOUT
 	keepAlive    = 25 * time.Second // until a kernel gives up an end that has sent nothing
 )
@@ -111,67 +109,70 @@ func (l *link) gist(p []byte) string {
 	return l.from.name + string(line) + " " + string(request) + " " + string(body)
 }
 
-// link is one TCP connection.
+// link is one TCP connection, and the carrier of its packets.
 type link struct {
-	net    *network
-	from   *process // has the client's end
-	host   *host    // has the server's end
-	name   string   // its ends, and when it was made
-	ends   [2]*conn
-	window int
+	*testnet.Link
+	net  *network
+	from *process // has the client's end
+	host *host    // has the server's end
+	name string   // its ends, and when it was made
+	ends [2]*conn
 
 	passedOn atomic.Bool           // it has carried a request of another relay
 	moved    atomic.Bool           // the client has another address by now
 	accepted atomic.Bool           // a load balancer counts it
 	hangs    atomic.Pointer[fault] // see backendHangs
 
-	mu      sync.Mutex
-	muted   bool          // guarded by mu; nothing arrives
-	waits   bool          // guarded by mu; a packet is held back by a cut path
-	about   string        // guarded by mu; the gist of what the client has sent last
-	changed chan struct{} // guarded by mu; closed at each change
-	flows   [2]flow       // guarded by mu; by the end they lead to
+	// Guarded by the lock of Link.
+	muted   bool       // nothing arrives
+	waits   bool       // a packet is held back by a cut path
+	about   string     // the gist of what the client has sent last
+	transit [2]transit // by the end they lead to
 }
 
-// flow is one direction of a link.
-type flow struct {
-	sent     []packet // on the way
-	late     int      // how many of them should have arrived
-	size     int      // of sent and received
-	received []byte
-	first    time.Duration // when the oldest of it was sent
-	last     time.Duration // when the latest of it was sent
-	free     time.Duration // when a link of limited rate has carried all that was sent
-	end      error         // what a reader gets after received
-	broken   error         // what a writer gets
-	dead     bool          // the end has been given up, and the other one may not know
+// transit is what is on the way in one direction of a link.
+type transit struct {
+	sent  []packet
+	late  int           // how many of them should have arrived
+	first time.Duration // when the oldest of the received bytes was sent
+	last  time.Duration // when the latest of them was sent
+	free  time.Duration // when a link of limited rate has carried all that was sent
+	dead  bool          // the end has been given up, and the other one may not know
 }
 
 func newLink(n *network, p *process, h *host) *link {
-	l := &link{net: n, from: p, host: h, window: window, changed: make(chan struct{})}
+	l := &link{net: n, from: p, host: h, name: fmt.Sprintf("%s-%s@%d", p.name, h.address, n.now())}
+	var ends [2]*testnet.Conn
+	l.Link, ends = testnet.NewLink(l, p.address, h.address)
 	if p.rate > 0 {
-		l.window = slowWindow
+		l.Window = slowWindow
 	}
-	l.name = fmt.Sprintf("%s-%s@%d", p.name, h.address, n.now())
-	l.ends[client] = &conn{link: l, side: client, local: p.address, remote: h.address}
-	l.ends[server] = &conn{link: l, side: server, local: h.address, remote: p.address}
+	l.ends = [2]*conn{{ends[client], l}, {ends[server], l}}
 	return l
 }
 
-// update changes the link, and wakes the goroutines that wait for a change.
-func (l *link) update(f func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f()
-	close(l.changed)
-	l.changed = make(chan struct{})
+// Carry implements [testnet.Carrier].
+func (l *link) Carry(to int, p []byte) {
+	sent, delay := l.packet(1-to, p)
+	l.Flows[to].Size += len(sent.bytes) - len(p) // a plant may have changed the bytes
+	l.send(to, sent, delay)
 }
 
-// send puts bytes on their way to an end. mu is held.
+// CarryEOF implements [testnet.Carrier].
+func (l *link) CarryEOF(to int) { l.send(to, packet{fate: ends}, l.net.delayAt(l.from, "end")) }
+
+// Woken implements [testnet.Carrier] with a small delay. Otherwise all requests at an abandoned API server
+// would continue in the same instant.
+func (l *link) Woken() {
+	var about string
+	l.Inspect(func() { about = l.about })
+	time.Sleep(time.Duration(l.net.draw("woken "+about) * float64(20*time.Microsecond)))
+}
+
+// send puts bytes on their way to an end. The lock is held.
 func (l *link) send(to int, p packet, delay time.Duration) {
-	f := &l.flows[to]
+	f := &l.transit[to]
 	f.sent = append(f.sent, p)
-	f.size += len(p.bytes)
 	if to == client && l.from.rate > 0 {
 		f.free = max(f.free, l.net.now()) + time.Duration(len(p.bytes))*time.Second/time.Duration(l.from.rate)
 		delay += f.free - l.net.now()
@@ -183,8 +184,8 @@ func (l *link) send(to int, p packet, delay time.Duration) {
 func (l *link) arrive(to int) {
 	still := l.net.standsStill(l.host)
 	severed := l.severed(to)
-	l.update(func() {
-		f := &l.flows[to]
+	l.Update(func() {
+		f, in := &l.transit[to], &l.Flows[to]
 		switch {
 		case len(f.sent) == 0: // it has broken meanwhile
 			return
@@ -200,62 +201,62 @@ func (l *link) arrive(to int) {
 		case f.dead: // the kernel there knows no such connection
 			l.reset(syscall.ECONNRESET)
 			return
-		case f.end != nil:
+		case in.End != nil:
 			return
 		}
 		p := f.sent[0]
 		f.sent = f.sent[1:]
 		if p.fate == ends {
-			f.end = io.EOF
+			in.End = io.EOF
 			return
 		}
-		if l.ends[to].closed { // nobody reads any more: the kernel answers with a reset
+		if in.Closed { // nobody reads any more: the kernel answers with a reset
 			l.reset(syscall.ECONNRESET)
 			return
 		}
 		if p.fate == lost && !l.net.rough.Load() {
 			p.fate = arrives // it was on its way when the faults ended
 		}
-		if len(f.received) == 0 {
+		if len(in.Received) == 0 {
 			f.first = p.at
 		}
 		switch p.fate {
 		case cut:
-			f.received = append(f.received, p.bytes[:p.part]...)
+			in.Received = append(in.Received, p.bytes[:p.part]...)
 			f.last = p.at
 			l.reset(syscall.ECONNRESET)
 		case lost:
-			f.received = append(f.received, p.bytes[:p.part]...)
+			in.Received = append(in.Received, p.bytes[:p.part]...)
 			f.sent = slices.Insert(f.sent, 0, packet{bytes: p.bytes[p.part:]}) // it is sent again if the fault ends
 			f.late++
 			l.muted = true
 			l.disturb()
 			time.AfterFunc(kernelGiveUp, l.giveUp)
 		default:
-			f.received = append(f.received, p.bytes...)
+			in.Received = append(in.Received, p.bytes...)
 			f.last = p.at
 		}
 	})
 }
 
-// reset ends the connection at both ends; what has arrived can be read. mu is held.
+// reset ends the connection at both ends; what has arrived can be read. The lock is held.
 func (l *link) reset(err error) {
 	l.disturb()
-	for i := range l.flows {
-		f := &l.flows[i]
-		f.sent = nil
-		if f.end == nil {
-			f.end = err
+	for i := range l.Flows {
+		l.transit[i].sent = nil
+		f := &l.Flows[i]
+		if f.End == nil {
+			f.End = err
 		}
-		f.broken = syscall.EPIPE
+		f.Broken = syscall.EPIPE
 	}
 }
 
-func (l *link) fail(err error) { l.update(func() { l.reset(err) }) }
+func (l *link) fail(err error) { l.Update(func() { l.reset(err) }) }
 
 // giveUp simulates the kernel's timeout for unacknowledged data.
 func (l *link) giveUp() {
-	l.update(func() {
+	l.Update(func() {
 		if l.muted {
 			l.reset(syscall.ETIMEDOUT)
 		}
@@ -274,17 +275,18 @@ func (l *link) severed(to int) bool {
 // if it is reachable.
 func (l *link) abandon(side int, err error) {
 	cutOff, unheard := l.severed(side), l.severed(1-side)
-	l.update(func() {
-		in, out := &l.flows[side], &l.flows[1-side]
+	l.Update(func() {
+		in, out := &l.Flows[side], &l.Flows[1-side]
 		switch {
-		case out.dead && !unheard:
+		case l.transit[1-side].dead && !unheard:
 			l.reset(syscall.ECONNRESET)
 		case !cutOff && !unheard || !l.waits: // it is over
 		case unheard:
-			if in.end == nil {
-				in.end = err
+			if in.End == nil {
+				in.End = err
 			}
-			in.sent, in.dead, out.broken = nil, true, syscall.EPIPE
+			l.transit[side].sent, l.transit[side].dead = nil, true
+			out.Broken = syscall.EPIPE
 		default:
 			l.reset(err)
 		}
@@ -293,196 +295,60 @@ func (l *link) abandon(side int, err error) {
 
 // release delivers the packets that were held back, in order.
 func (l *link) release() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for to := range l.flows {
-		f := &l.flows[to]
-		for _, p := range f.sent[:min(f.late, len(f.sent))] {
-			l.disturb()
-			time.AfterFunc(l.net.delayAt(l.from, "released "+l.about+l.gist(p.bytes)), func() { l.arrive(to) })
+	l.Inspect(func() {
+		for to := range l.transit {
+			f := &l.transit[to]
+			for _, p := range f.sent[:min(f.late, len(f.sent))] {
+				l.disturb()
+				time.AfterFunc(l.net.delayAt(l.from, "released "+l.about+l.gist(p.bytes)), func() { l.arrive(to) })
+			}
+			f.late = 0
 		}
-		f.late = 0
-	}
+	})
 }
 
 // heal takes the link's faults away.
 func (l *link) heal() {
-	l.update(func() { l.muted, l.waits = false, false })
+	l.Update(func() { l.muted, l.waits = false, false })
 	l.release()
 }
 
 // conn is one end of a link.
 type conn struct {
-	link          *link
-	side          int
-	local, remote net.Addr
-
-	// Guarded by link.mu.
-	closed          bool
-	readBy, writeBy time.Time
-}
-
-// TryRead reads without waiting, as is possible with a socket.
-func (c *conn) TryRead(p []byte) (int, error) {
-	c.link.mu.Lock()
-	in := &c.link.flows[c.side]
-	silent := len(in.received) == 0 && in.end == nil && !c.closed
-	c.link.mu.Unlock()
-	if silent {
-		return 0, syscall.EAGAIN
-	}
-	return c.Read(p)
+	*testnet.Conn
+	link *link
 }
 
 // SourceUnchanged stands for a lookup in the kernel's routes.
 func (c *conn) SourceUnchanged() bool { return !c.link.moved.Load() }
 
-// Read implements [net.Conn].
-func (c *conn) Read(p []byte) (n int, err error) {
-	return c.attempt("read", &c.readBy, func(in, _ *flow) bool {
-		switch {
-		case len(in.received) > 0:
-			n = copy(p, in.received)
-			in.received = in.received[n:]
-			in.size -= n
-		case in.end != nil:
-			err = in.end
-		default:
-			return len(p) == 0
-		}
-		return true
-	}, &n, &err)
-}
-
-// Write implements [net.Conn].
-func (c *conn) Write(p []byte) (n int, err error) {
-	return c.attempt("write", &c.writeBy, func(_, out *flow) bool {
-		switch {
-		case out.broken != nil:
-			err = out.broken
-		case len(p) == 0:
-		case out.size < c.link.window:
-			n = len(p)
-			sent, delay := c.link.packet(c.side, p)
-			c.link.send(1-c.side, sent, delay)
-		default:
-			return false
-		}
-		return true
-	}, &n, &err)
-}
-
-// attempt calls try until it is done, the deadline has passed, or the connection is closed. A caller that had
-// to wait continues after a small delay of its own. Otherwise all requests at an abandoned API server would
-// continue in the same instant.
-func (c *conn) attempt(op string, by *time.Time, try func(in, out *flow) bool, n *int, err *error) (int, error) {
-	l := c.link
-	for waited := false; ; waited = true {
-		l.mu.Lock()
-		before, done := l.flows[c.side].size, true
-		switch {
-		case c.closed:
-			*err = net.ErrClosed
-		case !by.IsZero() && !time.Now().Before(*by):
-			*err = os.ErrDeadlineExceeded
-		default:
-			done = try(&l.flows[c.side], &l.flows[1-c.side])
-		}
-		if before >= l.window && l.flows[c.side].size < l.window { // the other end may write again
-			close(l.changed)
-			l.changed = make(chan struct{})
-		}
-		changed, deadline, about := l.changed, *by, l.about
-		l.mu.Unlock()
-		if done {
-			if waited {
-				time.Sleep(time.Duration(l.net.draw("woken "+about) * float64(20*time.Microsecond)))
-			}
-			if *err != nil && *err != io.EOF {
-				*err = &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.remote, Err: *err}
-			}
-			return *n, *err
-		}
-		await(changed, deadline)
-	}
-}
-
-// await waits for a change, or until a deadline that is not zero.
-func await(changed <-chan struct{}, by time.Time) {
-	if by.IsZero() {
-		<-changed
-		return
-	}
-	timer := time.NewTimer(time.Until(by))
-	defer timer.Stop()
-	select {
-	case <-changed:
-	case <-timer.C:
-	}
-}
-
-// CloseWrite ends the stream to the other end.
-func (c *conn) CloseWrite() error {
-	c.link.update(func() {
-		if out := &c.link.flows[1-c.side]; out.broken == nil {
-			out.broken = syscall.EPIPE
-			c.link.send(1-c.side, packet{fate: ends}, c.link.net.delayAt(c.link.from, "end"))
-		}
-	})
-	return nil
-}
-
 // Close implements [net.Conn].
 func (c *conn) Close() error {
-	_ = c.CloseWrite()
-	over := false
-	c.link.update(func() {
-		c.closed = true
-		over = c.link.ends[1-c.side].closed
-	})
-	if over {
+	_ = c.Conn.Close()
+	if c.link.isClosed(1 - c.Side()) {
 		c.link.net.forget(c.link)
 	}
 	return nil
 }
 
+func (l *link) isClosed(side int) (closed bool) {
+	l.Inspect(func() { closed = l.Flows[side].Closed })
+	return closed
+}
+
 // heard is when the packets that were read last were sent. After an outage, one read of an
 // HTTP/2 connection can bring a request together with what was sent seconds later.
 func (c *conn) heard() (first, last time.Duration) {
-	c.link.mu.Lock()
-	defer c.link.mu.Unlock()
-	return c.link.flows[c.side].first, c.link.flows[c.side].last
+	in := &c.link.transit[c.Side()]
+	c.link.Inspect(func() { first, last = in.first, in.last })
+	return first, last
 }
 
 // clientGone reports whether the client's end is closed.
-func (c *conn) clientGone() bool {
-	c.link.mu.Lock()
-	defer c.link.mu.Unlock()
-	return c.link.ends[client].closed || c.link.flows[client].end != nil
-}
-
-// LocalAddr implements [net.Conn].
-func (c *conn) LocalAddr() net.Addr { return c.local }
-
-// RemoteAddr implements [net.Conn].
-func (c *conn) RemoteAddr() net.Addr { return c.remote }
-
-// SetDeadline implements [net.Conn].
-func (c *conn) SetDeadline(t time.Time) error {
-	c.link.update(func() { c.readBy, c.writeBy = t, t })
-	return nil
-}
-
-// SetReadDeadline implements [net.Conn].
-func (c *conn) SetReadDeadline(t time.Time) error {
-	c.link.update(func() { c.readBy = t })
-	return nil
-}
-
-// SetWriteDeadline implements [net.Conn].
-func (c *conn) SetWriteDeadline(t time.Time) error {
-	c.link.update(func() { c.writeBy = t })
-	return nil
+func (c *conn) clientGone() (gone bool) {
+	in := &c.link.Flows[client]
+	c.link.Inspect(func() { gone = in.Closed || in.End != nil })
+	return gone
 }
 
 // plant alters a packet to imitate a bug in the relay. It is called with the link's lock held.

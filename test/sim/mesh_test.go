@@ -80,7 +80,7 @@ func (e *endpoint) WriteToAddress(b []byte, a memberlist.Address) (time.Time, er
 func (e *endpoint) PacketCh() <-chan *memberlist.Packet { return e.packets }
 
 // StreamCh implements [memberlist.Transport].
-func (e *endpoint) StreamCh() <-chan net.Conn { return e.backlog }
+func (e *endpoint) StreamCh() <-chan net.Conn { return e.Waiting() }
 
 // DialTimeout implements [memberlist.Transport].
 func (e *endpoint) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {

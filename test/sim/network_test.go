@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // network connects hosts by their addresses.
@@ -57,12 +59,10 @@ func (p *process) undisturbed(since time.Duration) bool {
 
 // host is one address, with a process that listens there.
 type host struct {
+	*testnet.Listener
 	net     *network
 	name    string
 	address *net.TCPAddr
-	backlog chan net.Conn
-	closed  chan struct{}
-	once    sync.Once
 
 	// Guarded by net.mu.
 	down   bool // connections are refused
@@ -75,10 +75,11 @@ func newNetwork(w *world) *network {
 
 // listen adds an address, or replaces what was there.
 func (n *network) listen(name, ip string, port int) *host {
-	h := &host{
-		net: n, name: name, address: &net.TCPAddr{IP: net.ParseIP(ip), Port: port},
-		backlog: make(chan net.Conn, 1024), closed: make(chan struct{}),
-	}
+	h := &host{net: n, name: name, address: &net.TCPAddr{IP: net.ParseIP(ip), Port: port}}
+	h.Listener = testnet.NewListener(h.address, func(c net.Conn) {
+		c.(*conn).link.fail(syscall.ECONNRESET)
+		_ = c.Close()
+	})
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hosts[h.address.String()] = h
@@ -96,39 +97,6 @@ func (n *network) assign(address *net.TCPAddr, h *host) {
 		l.fail(syscall.ECONNRESET)
 	}
 }
-
-// Accept implements [net.Listener].
-func (h *host) Accept() (net.Conn, error) {
-	select {
-	case c := <-h.backlog:
-		return c, nil
-	case <-h.closed:
-		return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: h.address, Err: net.ErrClosed}
-	}
-}
-
-// Close implements [net.Listener]. The kernel resets what nobody has accepted.
-func (h *host) Close() error {
-	h.once.Do(func() {
-		h.net.mu.Lock()
-		h.down = true
-		h.net.mu.Unlock()
-		close(h.closed)
-		for {
-			select {
-			case c := <-h.backlog:
-				c.(*conn).link.fail(syscall.ECONNRESET)
-				_ = c.Close()
-			default:
-				return
-			}
-		}
-	})
-	return nil
-}
-
-// Addr implements [net.Listener].
-func (h *host) Addr() net.Addr { return h.address }
 
 // Duplicate lets the daemon use the host as an inherited listener.
 func (h *host) Duplicate() (net.Listener, error) { return h, nil }
@@ -159,8 +127,11 @@ func (n *network) dialFrom(p *process) func(ctx context.Context, network, addres
 				return failed(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 			}
 			l := newLink(n, p, h)
+			if !h.Offer(l.ends[server]) {
+				n.mu.Unlock()
+				return failed(os.NewSyscallError("connect", syscall.ECONNREFUSED))
+			}
 			n.links = append(n.links, l)
-			h.backlog <- l.ends[server]
 			n.mu.Unlock()
 			return l.ends[client], nil
 		}
@@ -276,11 +247,9 @@ func (n *network) standsStill(h *host) bool {
 // open lists the connections that relays have opened and not closed.
 func (n *network) open() (names []string) {
 	for _, l := range n.of(func(l *link) bool { return l.from.relay }) {
-		l.mu.Lock()
-		if !l.ends[client].closed {
+		if !l.isClosed(client) {
 			names = append(names, l.name)
 		}
-		l.mu.Unlock()
 	}
 	return names
 }

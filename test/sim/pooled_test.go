@@ -59,7 +59,7 @@ func TestAReadSurvivesALoadBalancersDeadBackend(t *testing.T) {
 func (c caller) muteLinks() {
 	for _, l := range c.net.of(func(l *link) bool { return l.accepted.Load() }) {
 		if len(c.sightings(func(s sighting) bool { return s.link == l && s.path == "/readyz" })) == 0 {
-			l.update(func() { l.muted = true })
+			l.Update(func() { l.muted = true })
 		}
 	}
 }

@@ -191,7 +191,7 @@ func TestPromisedDrainMovesStreams(t *testing.T) {
 func TestPromisedReadLeavesADeadConnection(t *testing.T) {
 	onStage(t, stagePlan{servers: 1, proxy: true}, func(s *stage) {
 		for _, l := range s.net.of(func(l *link) bool { return l.host == s.servers[0].host }) {
-			l.update(func() { l.muted = true })
+			l.Update(func() { l.muted = true })
 		}
 		if a := s.expect(stageObject, http.StatusOK, 2*time.Second+stageTravel); a.took < stageTravel {
 			s.t.Error("the read met no dead connection")

@@ -144,7 +144,7 @@ func (s *site) build() *http.Server {
 func (s *site) apply(f fault, on bool) {
 	if f.kind == clientMoves && on {
 		for _, l := range s.net.of(func(l *link) bool { return l.from.name == "kuberelay" || l.from.name == "client-go" }) {
-			l.update(func() { l.muted = true })
+			l.Update(func() { l.muted = true })
 			l.moved.Store(true)
 			l.accepted.Store(false) // the load balancer's limit is for each address
 		}
@@ -152,11 +152,11 @@ func (s *site) apply(f fault, on bool) {
 	for _, l := range s.net.of(func(l *link) bool { return l.accepted.Load() }) {
 		switch {
 		case f.kind == deadBackend && on:
-			l.update(func() { l.muted = true })
+			l.Update(func() { l.muted = true })
 		case f.kind == backendHangs && on:
 			l.hangs.Store(&f)
 		case f.kind == downloadStalls && on:
-			l.update(func() { l.muted = l.flows[client].size > largeAfter })
+			l.Update(func() { l.muted = l.Flows[client].Size > largeAfter })
 		case f.kind == downloadStalls:
 			l.heal()
 		}
@@ -390,7 +390,7 @@ func (b loadBalancer) Accept() (net.Conn, error) {
 			continue
 		}
 		if c.link.accepted.Store(true); s.idleCut > 0 {
-			c.link.update(func() { c.idle = time.AfterFunc(s.idleCut, c.cutIfIdle) })
+			c.link.Update(func() { c.idle = time.AfterFunc(s.idleCut, c.cutIfIdle) })
 		}
 		return c, nil
 	}
@@ -412,8 +412,8 @@ type balanced struct {
 // cutIfIdle closes the connection. The load balancer also sees what a paused server does not read.
 func (c *balanced) cutIfIdle() {
 	var left time.Duration
-	c.link.update(func() {
-		if held := c.link.flows[server].sent; len(held) > 0 && c.site.has(serverPaused) {
+	c.link.Update(func() {
+		if held := c.link.transit[server].sent; len(held) > 0 && c.site.has(serverPaused) {
 			left = held[len(held)-1].at + c.site.idleCut - c.site.now()
 		}
 	})

@@ -14,44 +14,47 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func TestAServerThatFailsAndComesBack(t *testing.T) {
-	all := servers(t, 2)
-	c := run(t, all, func(o *Options) {
-		o.Config.HealthCheck.Interval, o.Config.HealthCheck.Timeout = 100*time.Millisecond, 500*time.Millisecond
-	})
-	first, second := all[0].Addr, all[1].Addr
-	c.awaitState(first, "READY")
-	c.awaitState(second, "READY")
-	if err := c.Ready(); err != nil || !slices.Equal(c.IDs(), []string{first, second}) || !c.Probed(first) {
-		t.Errorf("ready: %v, upstreams %v, probed %t", err, c.IDs(), c.Probed(first))
-	}
-	c.awaitCall("observed " + c.Keys()[second])
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		c := run(t, all, func(o *Options) {
+			o.Config.HealthCheck.Interval, o.Config.HealthCheck.Timeout = 100*time.Millisecond, 500*time.Millisecond
+		})
+		first, second := all[0].Addr, all[1].Addr
+		c.awaitState(first, "READY")
+		c.awaitState(second, "READY")
+		if err := c.Ready(); err != nil || !slices.Equal(c.IDs(), []string{first, second}) || !c.Probed(first) {
+			t.Errorf("ready: %v, upstreams %v, probed %t", err, c.IDs(), c.Probed(first))
+		}
+		c.awaitCall("observed " + c.Keys()[second])
 
-	all[1].SetFault(fakeapi.Freeze)
-	c.awaitCall("abandon " + second)
-	c.awaitState(second, "DOWN")
-	c.awaitCall("cut " + second)
-	if o, ok := c.Observation(second); !ok || o.State != "DOWN" || o.Breaker != "closed" {
-		t.Errorf("this host sees %+v, %t", o, ok)
-	}
-	outage := time.Now()
-	all[0].Down()
-	c.awaitState(first, "DOWN")
-	if err := c.Ready(); err == nil || !strings.Contains(err.Error(), first+" is DOWN") {
-		t.Errorf("ready: %v, want the reason of each server", err)
-	}
-	if why, wait, retry := c.explainOutage(outage); !strings.HasPrefix(why, first) || !wait || !retry {
-		t.Errorf("reason %q, wait %t, retry %t, want both", why, wait, retry)
-	}
-	if why, wait, retry := c.explainOutage(time.Now().Add(holdWindow + time.Second)); !strings.HasPrefix(why, first) ||
-		wait || !retry {
-		t.Errorf("later in the outage: reason %q, wait %t, retry %t, want only to retry", why, wait, retry)
-	}
-	all[0].Up()
-	c.ProbeNow(first)
-	c.awaitState(first, "READY")
+		all[1].SetFault(fakeapi.Freeze)
+		c.awaitCall("abandon " + second)
+		c.awaitState(second, "DOWN")
+		c.awaitCall("cut " + second)
+		if o, ok := c.Observation(second); !ok || o.State != "DOWN" || o.Breaker != "closed" {
+			t.Errorf("this host sees %+v, %t", o, ok)
+		}
+		outage := time.Now()
+		all[0].Down()
+		c.awaitState(first, "DOWN")
+		if err := c.Ready(); err == nil || !strings.Contains(err.Error(), first+" is DOWN") {
+			t.Errorf("ready: %v, want the reason of each server", err)
+		}
+		if why, wait, retry := c.explainOutage(outage); !strings.HasPrefix(why, first) || !wait || !retry {
+			t.Errorf("reason %q, wait %t, retry %t, want both", why, wait, retry)
+		}
+		if why, wait, retry := c.explainOutage(time.Now().Add(holdWindow + time.Second)); !strings.HasPrefix(why, first) ||
+			wait || !retry {
+			t.Errorf("later in the outage: reason %q, wait %t, retry %t, want only to retry", why, wait, retry)
+		}
+		all[0].Up()
+		c.ProbeNow(first)
+		c.awaitState(first, "READY")
+	})
 }
 
 func TestAnOutageIsLongOnlyIfNoServerWasUsableRecently(t *testing.T) {
@@ -82,30 +85,34 @@ func TestAnOutageIsLongOnlyIfNoServerWasUsableRecently(t *testing.T) {
 }
 
 func TestDiscoveredServersAreAdded(t *testing.T) {
-	all := servers(t, 2)
-	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
-	c := run(t, all[:1], func(o *Options) {
-		o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Second}
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		all[0].SetEndpoints(all[0].Addr, all[1].Addr)
+		c := run(t, all[:1], func(o *Options) {
+			o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Second}
+		})
+		c.awaitState(all[1].Addr, "READY")
+		c.awaitCall("changed")
+		if got := c.upstream(all[1].Addr).Source; got != admin.SourceDiscovered {
+			t.Errorf("source %q", got)
+		}
 	})
-	c.awaitState(all[1].Addr, "READY")
-	c.awaitCall("changed")
-	if got := c.upstream(all[1].Addr).Source; got != admin.SourceDiscovered {
-		t.Errorf("source %q", got)
-	}
 }
 
 func TestServersOfDifferentClusters(t *testing.T) {
-	ca := fakeapi.NewCA(t)
-	all := []*fakeapi.Server{
-		fakeapi.New(t, fakeapi.Options{CA: ca, UID: "one"}), fakeapi.New(t, fakeapi.Options{CA: ca, UID: "other"}),
-	}
-	c := run(t, all)
-	if err := c.CheckIdentity(t.Context()); err == nil || !strings.Contains(err.Error(), "different clusters") {
-		t.Errorf("error %v at start", err)
-	}
-	c.awaitState(all[1].Addr, "MISCONFIGURED")
-	c.awaitState(all[0].Addr, "READY")
-	c.awaitCall("cut " + all[1].Addr)
+	testnet.Test(t, func(t *testing.T) {
+		ca := fakeapi.NewCA(t)
+		all := []*fakeapi.Server{
+			fakeapi.New(t, fakeapi.Options{CA: ca, UID: "one"}), fakeapi.New(t, fakeapi.Options{CA: ca, UID: "other"}),
+		}
+		c := run(t, all)
+		if err := c.CheckIdentity(t.Context()); err == nil || !strings.Contains(err.Error(), "different clusters") {
+			t.Errorf("error %v at start", err)
+		}
+		c.awaitState(all[1].Addr, "MISCONFIGURED")
+		c.awaitState(all[0].Addr, "READY")
+		c.awaitCall("cut " + all[1].Addr)
+	})
 }
 
 func TestNothingStaysOpenAfterAnError(t *testing.T) { // TestMain looks for goroutines
@@ -116,7 +123,7 @@ func TestNothingStaysOpenAfterAnError(t *testing.T) { // TestMain looks for goro
 		},
 		"a server that is not a URL": func(o *Options) { o.Config.Servers = []string{"://"} },
 	} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			o := validOptions(t)
 			edit(&o)
 			if c, err := New(o); err == nil {
@@ -137,62 +144,70 @@ func validOptions(t testing.TB) (o Options) {
 }
 
 func TestAResponseToAnotherRequestIsReportedOnce(t *testing.T) {
-	c, id := unstarted(t)
-	for range 3 {
-		c.route.Hooks.Mismatched(id)
-	}
-	if len(c.events) != 1 || c.events[0].Kind != admin.EventMismatch ||
-		c.logs.FilterMessageSnippet("response to another").Len() != 1 {
-		t.Errorf("events %v, log %v, want one of each", c.events, c.logs.All())
-	}
+	testnet.Test(t, func(t *testing.T) {
+		c, id := unstarted(t)
+		for range 3 {
+			c.route.Hooks.Mismatched(id)
+		}
+		if len(c.events) != 1 || c.events[0].Kind != admin.EventMismatch ||
+			c.logs.FilterMessageSnippet("response to another").Len() != 1 {
+			t.Errorf("events %v, log %v, want one of each", c.events, c.logs.All())
+		}
+	})
 }
 
 func TestPassiveHealthChecksChangeTheState(t *testing.T) {
-	all := servers(t, 1)
-	c := run(t, all)
-	id := all[0].Addr
-	c.awaitState(id, "READY")
-	hooks := c.route.Hooks
-	for _, o := range []forward.Observation{
-		forward.ObservePass, forward.ObserveNothing, forward.ObserveReset, forward.ObserveTimeout,
-	} {
-		hooks.Observe(id, o, nil)
-	}
-	hooks.NoUpstream()
-	hooks.Attempt(id, admin.OutcomeReset, time.Millisecond)
-	hooks.Retry(admin.OutcomeReset)
-	hooks.Retry("refused")
-	hooks.BudgetExhausted()
-	c.await("a timeout makes the server SUSPECT", func() bool {
-		return c.logs.FilterMessage("API server is SUSPECT").Len() > 0
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 1)
+		c := run(t, all)
+		id := all[0].Addr
+		c.awaitState(id, "READY")
+		hooks := c.route.Hooks
+		for _, o := range []forward.Observation{
+			forward.ObservePass, forward.ObserveNothing, forward.ObserveReset, forward.ObserveTimeout,
+		} {
+			hooks.Observe(id, o, nil)
+		}
+		hooks.NoUpstream()
+		hooks.Attempt(id, admin.OutcomeReset, time.Millisecond)
+		hooks.Retry(admin.OutcomeReset)
+		hooks.Retry("refused")
+		hooks.BudgetExhausted()
+		c.await("a timeout makes the server SUSPECT", func() bool {
+			return c.logs.FilterMessage("API server is SUSPECT").Len() > 0
+		})
+		all[0].Down()
+		hooks.Observe(id, forward.ObserveRefused, errors.New("connection refused"))
+		c.awaitState(id, "DOWN")
+		all[0].Up()
+		c.awaitState(id, "READY")
+		hooks.Observe(id, forward.ObserveShuttingDown, nil)
+		c.awaitState(id, "DEGRADED")
 	})
-	all[0].Down()
-	hooks.Observe(id, forward.ObserveRefused, errors.New("connection refused"))
-	c.awaitState(id, "DOWN")
-	all[0].Up()
-	c.awaitState(id, "READY")
-	hooks.Observe(id, forward.ObserveShuttingDown, nil)
-	c.awaitState(id, "DEGRADED")
 }
 
 func TestAFailureThatAllServersShareIsLogged(t *testing.T) {
-	c, _ := unstarted(t)
-	c.logTrouble("etcd")
-	c.logTrouble(health.AllSlow)
-	c.logTrouble("")
-	if c.logs.FilterMessage("all API servers report the same failure; still sending traffic").Len() != 1 ||
-		c.logs.FilterMessage("all API servers are slow; still sending traffic").Len() != 1 ||
-		c.logs.FilterMessage("API servers no longer share a failure").Len() != 1 {
-		t.Errorf("log %v", c.logs.All())
-	}
+	testnet.Test(t, func(t *testing.T) {
+		c, _ := unstarted(t)
+		c.logTrouble("etcd")
+		c.logTrouble(health.AllSlow)
+		c.logTrouble("")
+		if c.logs.FilterMessage("all API servers report the same failure; still sending traffic").Len() != 1 ||
+			c.logs.FilterMessage("all API servers are slow; still sending traffic").Len() != 1 ||
+			c.logs.FilterMessage("API servers no longer share a failure").Len() != 1 {
+			t.Errorf("log %v", c.logs.All())
+		}
+	})
 }
 
 // The health group shows a new state before it calls onTransition.
 func TestARequestWaitsUntilTheFirstReadyServerIsInTheBalancer(t *testing.T) {
-	c := run(t, servers(t, 1))
-	c.await("the first transition", func() bool { return c.everReady.Load() && c.member(c.IDs()[0]).probed.Load() })
-	c.everReady.Store(false)
-	if why, wait, _ := c.explainOutage(time.Now()); !wait {
-		t.Errorf("the request fails at once: %s", why)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		c := run(t, servers(t, 1))
+		c.await("the first transition", func() bool { return c.everReady.Load() && c.member(c.IDs()[0]).probed.Load() })
+		c.everReady.Store(false)
+		if why, wait, _ := c.explainOutage(time.Now()); !wait {
+			t.Errorf("the request fails at once: %s", why)
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // editable is a cluster of kuberelay serve that has discovered two servers behind the kubeconfig's. Only
@@ -87,8 +88,7 @@ func TestTheCacheSurvivesANewCA(t *testing.T) {
 			c.servers[1].Down()
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			c := newEditable(t, false)
 			before(c)
 			c.addCA()
@@ -104,13 +104,15 @@ func TestTheCacheSurvivesANewCA(t *testing.T) {
 
 // The cluster may have been rebuilt, and the old UID would then keep the next process from its servers.
 func TestNothingIsCachedForANewCABeforeAServerConfirmsIt(t *testing.T) {
-	c := newEditable(t, false)
-	c.edit(func(k *rest.Config) { k.CAData = fakeapi.NewCA(t).PEM })
-	c.ProbeNow("")
-	c.awaitState(c.servers[0].Addr, "MISCONFIGURED")
-	if got := c.cached(); got.UID != "" || len(got.Listed) != 0 {
-		t.Errorf("the cache has %+v", got)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		c := newEditable(t, false)
+		c.edit(func(k *rest.Config) { k.CAData = fakeapi.NewCA(t).PEM })
+		c.ProbeNow("")
+		c.awaitState(c.servers[0].Addr, "MISCONFIGURED")
+		if got := c.cached(); got.UID != "" || len(got.Listed) != 0 {
+			t.Errorf("the cache has %+v", got)
+		}
+	})
 }
 
 func TestWhichURLsKeepTheDiscoveredServers(t *testing.T) {
@@ -139,8 +141,7 @@ func TestWhichURLsKeepTheDiscoveredServers(t *testing.T) {
 			return other.URL
 		}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			c := newEditable(t, tc.pinned)
 			next := tc.url(c)
 			c.edit(func(k *rest.Config) { k.Host = next })

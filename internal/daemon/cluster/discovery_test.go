@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 const endpointSlices = "GET /apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
@@ -44,7 +45,7 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 		"no response":    {fakeapi.Hangup(), "EOF"},
 		"the same again": {nil, ""},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			all := servers(t, 2)
 			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 			cluster := startProbes(t, all[0])
@@ -67,127 +68,143 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 }
 
 func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
-	front, behind := servers(t, 1)[0], fakeapi.New(t, fakeapi.Options{CA: fakeapi.NewCA(t)})
-	front.SetEndpoints(behind.Addr)
-	c := startProbes(t, front)
-	if err := c.discovery.Lookup(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	// Adopt the server, as a lookup does if its certificate check times out.
-	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{behind.Addr}}); err != nil {
-		t.Fatal(err)
-	}
-	c.awaitState(behind.Addr, "MISCONFIGURED")
-	if err := c.discovery.Lookup(t.Context()); err != nil || len(c.IDs()) != 1 {
-		t.Errorf("after the lookup (error %v), the upstreams are %v, want only the proxy", err, c.IDs())
-	}
-}
-
-func TestAnotherContextKeepsNothingOfThePreviousCluster(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "config")
-	var server atomic.Value
-	server.Store("https://127.0.0.1:1")
-	c := build(t, func() (*rest.Config, error) {
-		return &rest.Config{Host: server.Load().(string)}, nil
-	}, discovers, func(o *Options) {
-		o.Personal, o.Config.Connection.Files = true, func() []string { return []string{file} }
-	})
-	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{"127.0.0.1:2"}}); err != nil ||
-		len(c.IDs()) != 2 {
-		t.Fatal(err, c.IDs())
-	}
-	c.outage.begin()
-	server.Store("https://127.0.0.1:3")
-	if err := os.WriteFile(file, []byte("changed"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c.kubeconfig.Refresh()
-	if lasts := c.outage.outlasts(0, time.Now()); lasts || len(c.IDs()) != 1 {
-		t.Errorf("the upstreams are %v, and the outage lasts: %t", c.IDs(), lasts)
-	}
-}
-
-func TestAStartWhileTheOnlyKnownServerIsDownAsksForAnother(t *testing.T) {
-	all := servers(t, 2)
-	all[0].Down()
-	advised := func(c *cluster) bool {
-		return c.logs.FilterMessageSnippet("name another one").Len() > 0
-	}
-	c := run(t, all[:1], discovers)
-	c.await("the log asks for another server", func() bool { return advised(c) })
-	c = run(t, all, discovers)
-	c.awaitState(all[0].Addr, "DOWN")
-	if advised(c) {
-		t.Error("the log asks for another server although there is one")
-	}
-}
-
-func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
-	all := servers(t, 1)
-	c := build(t, func() (*rest.Config, error) {
-		return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
-	})
-	if err := c.discovery.Lookup(t.Context()); err == nil || c.discovery.Result() != endpoints.Insecure {
-		t.Errorf("error %v", err)
-	}
-}
-
-func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
-	front, behind := servers(t, 1), servers(t, 2)
-	front[0].SetEndpoints(behind[0].Addr, behind[1].Addr)
-	c := startProbes(t, front[0])
-	for range 2 {
+	testnet.Test(t, func(t *testing.T) {
+		front, behind := servers(t, 1)[0], fakeapi.New(t, fakeapi.Options{CA: fakeapi.NewCA(t)})
+		front.SetEndpoints(behind.Addr)
+		c := startProbes(t, front)
 		if err := c.discovery.Lookup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if n := c.logs.FilterMessageSnippet("the kubeconfig's server is taken for a proxy; requests").Len(); n != 1 || len(c.IDs()) != 1 {
-		t.Errorf("%d lines, upstreams %v, want one of each", n, c.IDs())
-	}
+		// Adopt the server, as a lookup does if its certificate check times out.
+		if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{behind.Addr}}); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitState(behind.Addr, "MISCONFIGURED")
+		if err := c.discovery.Lookup(t.Context()); err != nil || len(c.IDs()) != 1 {
+			t.Errorf("after the lookup (error %v), the upstreams are %v, want only the proxy", err, c.IDs())
+		}
+	})
+}
+
+func TestAnotherContextKeepsNothingOfThePreviousCluster(t *testing.T) {
+	testnet.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "config")
+		var server atomic.Value
+		server.Store("https://127.0.0.1:1")
+		c := build(t, func() (*rest.Config, error) {
+			return &rest.Config{Host: server.Load().(string)}, nil
+		}, discovers, func(o *Options) {
+			o.Personal, o.Config.Connection.Files = true, func() []string { return []string{file} }
+		})
+		if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{"127.0.0.1:2"}}); err != nil ||
+			len(c.IDs()) != 2 {
+			t.Fatal(err, c.IDs())
+		}
+		c.outage.begin()
+		server.Store("https://127.0.0.1:3")
+		if err := os.WriteFile(file, []byte("changed"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.kubeconfig.Refresh()
+		if lasts := c.outage.outlasts(0, time.Now()); lasts || len(c.IDs()) != 1 {
+			t.Errorf("the upstreams are %v, and the outage lasts: %t", c.IDs(), lasts)
+		}
+	})
+}
+
+func TestAStartWhileTheOnlyKnownServerIsDownAsksForAnother(t *testing.T) {
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		all[0].Down()
+		advised := func(c *cluster) bool {
+			return c.logs.FilterMessageSnippet("name another one").Len() > 0
+		}
+		c := run(t, all[:1], discovers)
+		c.await("the log asks for another server", func() bool { return advised(c) })
+		c = run(t, all, discovers)
+		c.awaitState(all[0].Addr, "DOWN")
+		if advised(c) {
+			t.Error("the log asks for another server although there is one")
+		}
+	})
+}
+
+func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 1)
+		c := build(t, func() (*rest.Config, error) {
+			return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
+		})
+		if err := c.discovery.Lookup(t.Context()); err == nil || c.discovery.Result() != endpoints.Insecure {
+			t.Errorf("error %v", err)
+		}
+	})
+}
+
+func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
+	testnet.Test(t, func(t *testing.T) {
+		front, behind := servers(t, 1), servers(t, 2)
+		front[0].SetEndpoints(behind[0].Addr, behind[1].Addr)
+		c := startProbes(t, front[0])
+		for range 2 {
+			if err := c.discovery.Lookup(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n := c.logs.FilterMessageSnippet("the kubeconfig's server is taken for a proxy; requests").Len(); n != 1 || len(c.IDs()) != 1 {
+			t.Errorf("%d lines, upstreams %v, want one of each", n, c.IDs())
+		}
+	})
 }
 
 func TestAnOpenBreakerIsReported(t *testing.T) {
-	all := servers(t, 1)
-	c := run(t, all)
-	id := all[0].Addr
-	c.awaitState(id, "READY")
-	for range c.Config().Balancer.Breaker.ConsecutiveFailures {
-		a, _ := c.pool.Pick(balancer.Request{})
-		a.Report(balancer.Failure)
-		a.Done()
-	}
-	c.await("a line about the breaker", func() bool { return c.logs.FilterMessage("circuit breaker is open").Len() == 1 })
-	c.awaitCall("observed " + c.Keys()[id])
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 1)
+		c := run(t, all)
+		id := all[0].Addr
+		c.awaitState(id, "READY")
+		for range c.Config().Balancer.Breaker.ConsecutiveFailures {
+			a, _ := c.pool.Pick(balancer.Request{})
+			a.Report(balancer.Failure)
+			a.Done()
+		}
+		c.await("a line about the breaker", func() bool { return c.logs.FilterMessage("circuit breaker is open").Len() == 1 })
+		c.awaitCall("observed " + c.Keys()[id])
+	})
 }
 
 func TestConnectionParametersThatCannotBeUsed(t *testing.T) {
-	server := "https://192.0.2.1:6443"
-	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: server, BearerToken: "t"}, nil })
-	c.config.Store(&config.Cluster{Servers: []string{"://"}}) // stands for anything that cannot be used
-	server = "https://192.0.2.2:6443"
-	lease, err := c.kubeconfig.Lease(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, _ = c.kubeconfig.Refused(t.Context(), lease) // reloads the kubeconfig
-	c.awaitCall("reconnected")
-	if n := c.logs.FilterMessageSnippet("keeping the previous ones").Len(); n != 1 || c.IDs()[0] != "192.0.2.1:6443" {
-		t.Errorf("%d lines, upstreams %v", n, c.IDs())
-	}
+	testnet.Test(t, func(t *testing.T) {
+		server := "https://192.0.2.1:6443"
+		c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: server, BearerToken: "t"}, nil })
+		c.config.Store(&config.Cluster{Servers: []string{"://"}}) // stands for anything that cannot be used
+		server = "https://192.0.2.2:6443"
+		lease, err := c.kubeconfig.Lease(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = c.kubeconfig.Refused(t.Context(), lease) // reloads the kubeconfig
+		c.awaitCall("reconnected")
+		if n := c.logs.FilterMessageSnippet("keeping the previous ones").Len(); n != 1 || c.IDs()[0] != "192.0.2.1:6443" {
+			t.Errorf("%d lines, upstreams %v", n, c.IDs())
+		}
+	})
 }
 
 func TestAnotherServerIsNotAssumedToBeAProxy(t *testing.T) {
-	for _, follows := range []bool{false, true} {
-		c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://192.0.2.1:6443"}, nil }, func(o *Options) {
-			o.Personal = follows
-			o.Config.Connection.Files = func() []string { return nil }
-		})
-		c.discovery.SetResult(endpoints.BehindProxy)
-		changed := *c.kubeconfig.Endpoint()
-		changed.Origin = "another server"
-		c.discovery.SetEndpoint(&changed)
-		if got := c.discovery.Result(); got != endpoints.Pending {
-			t.Errorf("follows the kubeconfig: %t: the result is %v, want it pending", follows, got)
+	testnet.Test(t, func(t *testing.T) {
+		for _, follows := range []bool{false, true} {
+			c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://192.0.2.1:6443"}, nil }, func(o *Options) {
+				o.Personal = follows
+				o.Config.Connection.Files = func() []string { return nil }
+			})
+			c.discovery.SetResult(endpoints.BehindProxy)
+			changed := *c.kubeconfig.Endpoint()
+			changed.Origin = "another server"
+			c.discovery.SetEndpoint(&changed)
+			if got := c.discovery.Result(); got != endpoints.Pending {
+				t.Errorf("follows the kubeconfig: %t: the result is %v, want it pending", follows, got)
+			}
 		}
-	}
+	})
 }

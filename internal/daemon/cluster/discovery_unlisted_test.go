@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // withCrashedServer returns a cluster of two servers, whose second has crashed and is no longer listed.
@@ -32,21 +33,23 @@ func withCrashedServer(t *testing.T) (*cluster, []*fakeapi.Server) {
 }
 
 func TestACrashedServerStaysInTheStatusUntilItIsDrained(t *testing.T) {
-	c, all := withCrashedServer(t)
-	s := c.readStatus()
-	if len(s.Upstreams) != 2 || !s.Upstreams[1].Unlisted || !strings.Contains(s.Failover, "1 of 2 API servers is usable") {
-		t.Errorf("the status is %+v", s)
-	}
-	if hint := c.failoverHint(); hint != "" {
-		t.Errorf("a 503 would say %q", hint)
-	}
-	cached := func() []string { return discovery.ReadCache(c.cache.Directory, c.kubeconfig.Endpoint()).Unlisted }
-	if !slices.Equal(cached(), []string{all[1].Addr}) {
-		t.Errorf("the next process would retain %v", cached())
-	}
-	if c.SetDrained([]string{all[1].Addr}); len(c.IDs()) != 1 || len(cached()) != 0 {
-		t.Errorf("after the drain, the upstreams are %v, and the cache retains %v", c.IDs(), cached())
-	}
+	testnet.Test(t, func(t *testing.T) {
+		c, all := withCrashedServer(t)
+		s := c.readStatus()
+		if len(s.Upstreams) != 2 || !s.Upstreams[1].Unlisted || !strings.Contains(s.Failover, "1 of 2 API servers is usable") {
+			t.Errorf("the status is %+v", s)
+		}
+		if hint := c.failoverHint(); hint != "" {
+			t.Errorf("a 503 would say %q", hint)
+		}
+		cached := func() []string { return discovery.ReadCache(c.cache.Directory, c.kubeconfig.Endpoint()).Unlisted }
+		if !slices.Equal(cached(), []string{all[1].Addr}) {
+			t.Errorf("the next process would retain %v", cached())
+		}
+		if c.SetDrained([]string{all[1].Addr}); len(c.IDs()) != 1 || len(cached()) != 0 {
+			t.Errorf("after the drain, the upstreams are %v, and the cache retains %v", c.IDs(), cached())
+		}
+	})
 }
 
 func TestAnUnlistedAddressTakesOverOnlyForItsCluster(t *testing.T) {
@@ -57,8 +60,7 @@ func TestAnUnlistedAddressTakesOverOnlyForItsCluster(t *testing.T) {
 		"one with other keys": fakeapi.Status(http.StatusUnauthorized, "Unauthorized", "", 0),
 		"a web server":        fakeapi.Text(http.StatusOK, "<html>"),
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			c, all := withCrashedServer(t)
 			id := all[1].Addr
 			if response != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func TestTheLogTheStatusAndA503SayWhetherThereIsFailover(t *testing.T) {
@@ -21,8 +22,7 @@ func TestTheLogTheStatusAndA503SayWhetherThereIsFailover(t *testing.T) {
 		"1 of 2 API servers":   func(all []*fakeapi.Server) { all[1].Down() },
 		"lists one API server": func(all []*fakeapi.Server) { all[0].SetEndpoints(all[1].Addr) },
 	} {
-		t.Run(want, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, want, func(t *testing.T) {
 			all := nodes(t, fakeapi.GoodCertificate)
 			prepare(all)
 			c := run(t, all[:1], discovers, frequentProbes, func(o *Options) { o.Personal = true })
@@ -44,19 +44,21 @@ func TestTheLogTheStatusAndA503SayWhetherThereIsFailover(t *testing.T) {
 
 func TestTheLogWarnsOfAnEgressProxyThatRefusesTheDiscoveredServers(t *testing.T) {
 	t.Parallel()
-	for _, scheme := range []string{"http", "socks5"} {
-		s := fakeapi.New(t, fakeapi.Options{})
-		s.SetEndpoints("127.0.0.1:1", "127.0.0.1:2")
-		proxy := fakeapi.NewEgressProxy(t, scheme)
-		c := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}, Proxy: proxy.Except(s.Addr)}, nil
-		}, discovers, frequentProbes)
-		c.Start(t.Context())
-		c.await("the warning", func() bool {
-			return c.logs.FilterLevelExact(zap.WarnLevel).FilterMessageSnippet("add 127.0.0.1 to NO_PROXY").Len() > 0
-		})
-		if u := c.upstream("127.0.0.1:1"); u.Cause != string(cause.Private) {
-			t.Errorf("%s: the cause is %s, which is a problem in the status", scheme, u.Cause)
+	testnet.Test(t, func(t *testing.T) {
+		for _, scheme := range []string{"http", "socks5"} {
+			s := fakeapi.New(t, fakeapi.Options{})
+			s.SetEndpoints("127.0.0.1:1", "127.0.0.1:2")
+			proxy := fakeapi.NewEgressProxy(t, scheme)
+			c := build(t, func() (*rest.Config, error) {
+				return &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}, Proxy: proxy.Except(s.Addr)}, nil
+			}, discovers, frequentProbes)
+			c.Start(t.Context())
+			c.await("the warning", func() bool {
+				return c.logs.FilterLevelExact(zap.WarnLevel).FilterMessageSnippet("add 127.0.0.1 to NO_PROXY").Len() > 0
+			})
+			if u := c.upstream("127.0.0.1:1"); u.Cause != string(cause.Private) {
+				t.Errorf("%s: the cause is %s, which is a problem in the status", scheme, u.Cause)
+			}
 		}
-	}
+	})
 }

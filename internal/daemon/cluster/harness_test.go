@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -113,6 +114,9 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 	for _, e := range edit {
 		e(&o)
 	}
+	if o.Dial == nil && testnet.Simulated(t) {
+		o.Dial, o.Lookup = testnet.Dialer(t), testnet.Lookup
+	}
 	built, err := New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -153,15 +157,11 @@ func buildWithServers(t testing.TB, servers []*fakeapi.Server, edit ...func(*Opt
 		return &rest.Config{Host: servers[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: servers[0].CAPEM}}, nil
 	}
 	return build(t, load, append([]func(*Options){func(o *Options) {
-		o.Config.HealthCheck.Timeout = 15 * time.Second // a busy test machine must not make servers look unresponsive
 		for _, s := range servers[1:] {
 			o.Config.Servers = append(o.Config.Servers, s.URL)
 		}
 	}}, edit...)...)
 }
-
-// shortTimeout is for tests in which a probe has to time out.
-func shortTimeout(o *Options) { o.Config.HealthCheck.Timeout = health.DefaultConfig().Timeout }
 
 // servers starts n fake API servers of one cluster.
 func servers(t testing.TB, n int) (all []*fakeapi.Server) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // withKubeconfig edits the kubeconfig each time that it is read.
@@ -37,22 +38,24 @@ func nodes(t *testing.T, second fakeapi.Certificate) []*fakeapi.Server {
 
 func TestNodeCertificatesStayTrustedWhenTheFirstNodeIsGone(t *testing.T) {
 	t.Parallel()
-	all, directory := nodes(t, fakeapi.NodeNames), t.TempDir()
-	withCache := func(o *Options) { o.Directory = directory }
-	c, id := run(t, all[:1], discovers, byNodeName, withCache), all[1].Addr
-	c.awaitState(id, "READY")
-	if !slices.ContainsFunc(c.describeMembers(), func(m passthrough.Member) bool {
-		return m.ID == id && m.NodeCertificate
-	}) {
-		t.Error("passthrough listeners do not know that their clients may refuse the certificate")
-	}
-	all[1].SetEndpoints(id)
-	all[0].Down()
-	if err := c.discovery.Lookup(t.Context()); err != nil || len(c.discovery.Found().Addresses) != 1 ||
-		c.write(id) != nil {
-		t.Fatalf("the second node cannot be used after the lookup (error %v): %v", err, c.IDs())
-	}
-	run(t, all[:1], discovers, byNodeName, withCache).awaitState(id, "READY")
+	testnet.Test(t, func(t *testing.T) {
+		all, directory := nodes(t, fakeapi.NodeNames), t.TempDir()
+		withCache := func(o *Options) { o.Directory = directory }
+		c, id := run(t, all[:1], discovers, byNodeName, withCache), all[1].Addr
+		c.awaitState(id, "READY")
+		if !slices.ContainsFunc(c.describeMembers(), func(m passthrough.Member) bool {
+			return m.ID == id && m.NodeCertificate
+		}) {
+			t.Error("passthrough listeners do not know that their clients may refuse the certificate")
+		}
+		all[1].SetEndpoints(id)
+		all[0].Down()
+		if err := c.discovery.Lookup(t.Context()); err != nil || len(c.discovery.Found().Addresses) != 1 ||
+			c.write(id) != nil {
+			t.Fatalf("the second node cannot be used after the lookup (error %v): %v", err, c.IDs())
+		}
+		run(t, all[:1], discovers, byNodeName, withCache).awaitState(id, "READY")
+	})
 }
 
 func TestOtherCertificatesOfDiscoveredAddressesGetNoRequest(t *testing.T) {
@@ -60,8 +63,7 @@ func TestOtherCertificatesOfDiscoveredAddressesGetNoRequest(t *testing.T) {
 		"a kubelet's": fakeapi.OnlyIP, "another node's": fakeapi.OnlyServiceName, "another CA's": fakeapi.OtherCA,
 		"an expired one": fakeapi.Expired,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			all := nodes(t, kind)
 			run(t, all[:1], discovers, byNodeName).wantRefused(all[1].Addr, "certificate")
 			if got := all[1].Requests(); len(got) > 0 {
@@ -73,11 +75,13 @@ func TestOtherCertificatesOfDiscoveredAddressesGetNoRequest(t *testing.T) {
 
 func TestNodeCertificatesDoNotBypassAProxy(t *testing.T) {
 	t.Parallel()
-	all := nodes(t, fakeapi.NodeNames)
-	all[0].SetEndpoints(all[1].Addr)
-	c := run(t, all[:1], discovers, byNodeName)
-	c.await("the proxy is noticed", func() bool { return c.discovery.Lookup(t.Context()) == nil && len(c.IDs()) == 1 })
-	if got := all[1].Requests(); len(got) > 0 {
-		t.Errorf("the server behind the proxy got %v", got)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		all := nodes(t, fakeapi.NodeNames)
+		all[0].SetEndpoints(all[1].Addr)
+		c := run(t, all[:1], discovers, byNodeName)
+		c.await("the proxy is noticed", func() bool { return c.discovery.Lookup(t.Context()) == nil && len(c.IDs()) == 1 })
+		if got := all[1].Requests(); len(got) > 0 {
+			t.Errorf("the server behind the proxy got %v", got)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // awaitProbes waits until the state of an upstream reflects three further probes.
@@ -46,8 +47,7 @@ func TestNoRouteLeadsToAnotherClusterWhateverItsProbesShowLater(t *testing.T) {
 		"it resets the probes":      func(s *fakeapi.Server) { s.Handle("/readyz", fakeapi.Hangup()) },
 		"it only withholds its UID": func(*fakeapi.Server) {},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			c, server := reassign(t, 0)
 			server.Handle(kubeSystem, fakeapi.Text(http.StatusInternalServerError, ""))
 			later(server)
@@ -69,8 +69,7 @@ func TestNoRouteLeadsToAnotherClusterWhateverItsProbesShowLater(t *testing.T) {
 func TestAServerThatShowsTheUIDAgainIsUsedAlthoughItIsNotReady(t *testing.T) {
 	t.Parallel()
 	for i, name := range []string{"the kubeconfig's server", "another server"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			c, server := reassign(t, i)
 			server.FailReadyz("log")
 			c.awaitProbes(server.Addr)
@@ -86,62 +85,66 @@ func TestAServerThatShowsTheUIDAgainIsUsedAlthoughItIsNotReady(t *testing.T) {
 // The health checks do not see the probes that a write starts.
 func TestAnyProbeThatFindsAnotherClusterClosesTheConnections(t *testing.T) {
 	t.Parallel()
-	all := servers(t, 2)
-	c := buildWithServers(t, all)
-	m := c.member(all[0].Addr)
-	c.prober.Probe(t.Context(), m.target(), "/readyz", true)
-	all[0].Handle("/watch", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		http.NewResponseController(w).Flush()
-		<-r.Context().Done()
-	}))
-	watch, err := m.upstream.Own().Watch(t.Context(), &httpclient.Request{Method: "GET", Target: "/watch", Host: "api"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer watch.Body.Close()
-	if !m.upstream.Connected() {
-		t.Fatal("further reads cannot use the watch's connection")
-	}
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		c := buildWithServers(t, all)
+		m := c.member(all[0].Addr)
+		c.prober.Probe(t.Context(), m.target(), "/readyz", true)
+		all[0].Handle("/watch", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}))
+		watch, err := m.upstream.Own().Watch(t.Context(), &httpclient.Request{Method: "GET", Target: "/watch", Host: "api"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer watch.Body.Close()
+		if !m.upstream.Connected() {
+			t.Fatal("further reads cannot use the watch's connection")
+		}
 
-	all[0].Handle(kubeSystem, namespaceWith("other"))
-	if r := c.prober.Probe(t.Context(), m.target(), "/readyz", true); r.Kind != health.WrongCluster {
-		t.Fatalf("the probe's result is %v", r.Kind)
-	}
-	c.await("no connection for further reads", func() bool { return !m.upstream.Connected() })
+		all[0].Handle(kubeSystem, namespaceWith("other"))
+		if r := c.prober.Probe(t.Context(), m.target(), "/readyz", true); r.Kind != health.WrongCluster {
+			t.Fatalf("the probe's result is %v", r.Kind)
+		}
+		c.await("no connection for further reads", func() bool { return !m.upstream.Connected() })
+	})
 }
 
 func TestANamesLastAddressIsSkippedIfItBelongsToAnotherCluster(t *testing.T) {
 	t.Parallel()
-	all := servers(t, 2)
-	all[1].Handle(kubeSystem, namespaceWith("other"))
-	const name = "localhost:443"
-	var unresolved atomic.Bool
-	c := build(t, func() (*rest.Config, error) {
-		return &rest.Config{Host: "https://" + name, TLSClientConfig: rest.TLSClientConfig{CAData: all[0].CAPEM}}, nil
-	}, func(o *Options) {
-		o.Config.Servers = []string{all[1].URL}
-		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-			if address == name && unresolved.Load() {
-				return nil, new(net.DNSError)
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		all[1].Handle(kubeSystem, namespaceWith("other"))
+		const name = "localhost:443"
+		var unresolved atomic.Bool
+		c := build(t, func() (*rest.Config, error) {
+			return &rest.Config{Host: "https://" + name, TLSClientConfig: rest.TLSClientConfig{CAData: all[0].CAPEM}}, nil
+		}, func(o *Options) {
+			o.Config.Servers = []string{all[1].URL}
+			o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				if address == name && unresolved.Load() {
+					return nil, new(net.DNSError)
+				}
+				if address == name {
+					address = all[0].Addr
+				}
+				return testnet.Dialer(t)(ctx, network, address)
 			}
-			if address == name {
-				address = all[0].Addr
+		})
+		for _, id := range c.IDs() {
+			c.prober.Probe(t.Context(), c.member(id).target(), "/readyz", true)
+		}
+		unresolved.Store(true)
+		for address, want := range map[string]bool{all[0].Addr: true, all[1].Addr: false} {
+			c.names.Last.Update(name, []string{address})
+			conn, err := c.member(name).connect(t.Context())
+			if err == nil {
+				conn.Close()
 			}
-			return new(net.Dialer).DialContext(ctx, network, address)
+			if (err == nil) != want {
+				t.Errorf("the last address is this cluster's: %t; the error is %v", want, err)
+			}
 		}
 	})
-	for _, id := range c.IDs() {
-		c.prober.Probe(t.Context(), c.member(id).target(), "/readyz", true)
-	}
-	unresolved.Store(true)
-	for address, want := range map[string]bool{all[0].Addr: true, all[1].Addr: false} {
-		c.names.Last.Update(name, []string{address})
-		conn, err := c.member(name).connect(t.Context())
-		if err == nil {
-			conn.Close()
-		}
-		if (err == nil) != want {
-			t.Errorf("the last address is this cluster's: %t; the error is %v", want, err)
-		}
-	}
 }

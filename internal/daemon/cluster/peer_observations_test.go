@@ -6,6 +6,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // want checks whether the servers' classes are assumed from peers, and how many servers are eligible.
@@ -26,7 +27,7 @@ func TestPeerObservationsCountUntilTheFirstProbe(t *testing.T) {
 		gossip.StateReady: true, gossip.StateDegraded: true, gossip.StateDown: true, gossip.StateMisconfigured: true,
 		gossip.StateSuspect: false, "a state of newer peers": false,
 	} {
-		t.Run(string(peers), func(t *testing.T) {
+		testnet.Run(t, string(peers), func(t *testing.T) {
 			c, id := unstarted(t)
 			c.ConsiderPeers(id, gossip.Observation{State: peers}, peers)
 			c.want("what peers see", decided, 1)
@@ -62,13 +63,13 @@ func TestPeersRankAServerThatWasNeverProbed(t *testing.T) {
 }
 
 func TestPeerObservationsDoNotReplaceLocalOnes(t *testing.T) {
-	t.Run("by a probe whose result is not published yet", func(t *testing.T) {
+	testnet.Run(t, "by a probe whose result is not published yet", func(t *testing.T) {
 		c, id := unstarted(t)
 		c.onProbe(id, health.Result{Kind: health.Timeout})
 		c.assume(id, gossip.StateReady)
 		c.want("peers see READY", false, 1)
 	})
-	t.Run("as a server of another cluster", func(t *testing.T) {
+	testnet.Run(t, "as a server of another cluster", func(t *testing.T) {
 		c, id := unstarted(t)
 		c.onTransition(health.Transition{
 			ID: id, From: health.Suspect, To: health.Misconfigured, Cause: health.WrongCluster,
@@ -76,7 +77,7 @@ func TestPeerObservationsDoNotReplaceLocalOnes(t *testing.T) {
 		c.assume(id, gossip.StateReady)
 		c.want("peers see READY", false, 0)
 	})
-	t.Run("before the upstreams were listed again", func(t *testing.T) {
+	testnet.Run(t, "before the upstreams were listed again", func(t *testing.T) {
 		c, id := unstarted(t)
 		c.onProbe(id, health.Result{Kind: health.Timeout})
 		if err := c.members.refresh(); err != nil {
@@ -88,30 +89,34 @@ func TestPeerObservationsDoNotReplaceLocalOnes(t *testing.T) {
 }
 
 func TestAnUnknownUpstreamHasNoObservation(t *testing.T) {
-	c, _ := unstarted(t)
-	if o, ok := c.Observation("192.0.2.9:6443"); ok {
-		t.Errorf("observation %+v", o)
-	}
-	c.assume("192.0.2.9:6443", gossip.StateReady)
-	c.onProbe("192.0.2.9:6443", health.Result{Kind: health.Pass})
-	c.want("news of an upstream that is gone", false, 1)
+	testnet.Test(t, func(t *testing.T) {
+		c, _ := unstarted(t)
+		if o, ok := c.Observation("192.0.2.9:6443"); ok {
+			t.Errorf("observation %+v", o)
+		}
+		c.assume("192.0.2.9:6443", gossip.StateReady)
+		c.onProbe("192.0.2.9:6443", health.Result{Kind: health.Pass})
+		c.want("news of an upstream that is gone", false, 1)
+	})
 }
 
 func TestTheLogNamesThePeerThatReportedADeadServer(t *testing.T) {
-	c, id := unstarted(t)
-	fail := func(want any) {
-		t.Helper()
-		c.onProbe(id, health.Result{Kind: health.Refused})
-		c.onTransition(health.Transition{ID: id, From: health.Suspect, To: health.Down, Cause: health.Refused})
-		lines := c.logs.FilterMessage("API server is DOWN").All()
-		if got := lines[len(lines)-1].ContextMap()["reportedBy"]; got != want {
-			t.Errorf("failure %d was reported by %v, want %v", len(lines), got, want)
+	testnet.Test(t, func(t *testing.T) {
+		c, id := unstarted(t)
+		fail := func(want any) {
+			t.Helper()
+			c.onProbe(id, health.Result{Kind: health.Refused})
+			c.onTransition(health.Transition{ID: id, From: health.Suspect, To: health.Down, Cause: health.Refused})
+			lines := c.logs.FilterMessage("API server is DOWN").All()
+			if got := lines[len(lines)-1].ContextMap()["reportedBy"]; got != want {
+				t.Errorf("failure %d was reported by %v, want %v", len(lines), got, want)
+			}
 		}
-	}
-	for _, peer := range []string{"bastion-2", "bastion-3"} {
-		c.ConsiderPeers(id, gossip.Observation{Node: peer, State: gossip.StateDown}, "")
-	}
-	fail("bastion-2")
-	c.onProbe(id, health.Result{Kind: health.Pass, Code: 200})
-	fail(nil)
+		for _, peer := range []string{"bastion-2", "bastion-3"} {
+			c.ConsiderPeers(id, gossip.Observation{Node: peer, State: gossip.StateDown}, "")
+		}
+		fail("bastion-2")
+		c.onProbe(id, health.Result{Kind: health.Pass, Code: 200})
+		fail(nil)
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // A server can recover while its breaker is still open. That closes the breaker, and reporting the change
@@ -26,7 +27,7 @@ func TestAServerIsUsedAgainWhileItsBreakerIsOpen(t *testing.T) {
 		}},
 		{"by a change of the kubeconfig", func(c *cluster, _ string) { _ = c.members.refresh() }},
 	} {
-		t.Run(back.name, func(t *testing.T) {
+		testnet.Run(t, back.name, func(t *testing.T) {
 			c, id := unstarted(t)
 			for range c.Config().Balancer.Breaker.ConsecutiveFailures {
 				a, _ := c.pool.Pick(balancer.Request{})

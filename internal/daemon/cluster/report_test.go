@@ -7,6 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // gossipShows implements [Peers].
@@ -32,8 +33,7 @@ func TestWhichUIDAHostReportsWithARefusedCredential(t *testing.T) {
 			k.Insecure = true
 		}), ""},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			all, user := refusingCertificates(t)
 			directory := t.TempDir()
 			cached := func(o *Options) { o.Directory = directory }

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func TestServersWithTheSameReasonAreListedTogether(t *testing.T) {
@@ -29,24 +30,26 @@ func TestServersWithTheSameReasonAreListedTogether(t *testing.T) {
 // The status may come from another release than the command that reads it.
 func TestAServerThatAwaitsThePrimaryIsDiagnosedFromTheStatus(t *testing.T) {
 	t.Parallel()
-	all := servers(t, 2)
-	for _, s := range all {
-		s.Handle(clusteruid.Path, fakeapi.Text(500, "no"))
-	}
-	c := run(t, all, frequentProbes)
-	const released = "not used until the kubeconfig's server has shown which cluster this is"
-	var status admin.ClusterStatus
-	c.await("an upstream has the reason: "+released, func() bool {
-		wait := c.Status()
-		status, _ = wait()
-		return status.Ready && slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool { return u.Reason == released })
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		for _, s := range all {
+			s.Handle(clusteruid.Path, fakeapi.Text(500, "no"))
+		}
+		c := run(t, all, frequentProbes)
+		const released = "not used until the kubeconfig's server has shown which cluster this is"
+		var status admin.ClusterStatus
+		c.await("an upstream has the reason: "+released, func() bool {
+			wait := c.Status()
+			status, _ = wait()
+			return status.Ready && slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool { return u.Reason == released })
+		})
+		want := admin.Problem{
+			Severity: diagnosis.Warning, Check: "upstreams", Remedy: "check the kubeconfig's server",
+			Cause: "API server " + all[1].Addr + " of cluster test is " + released,
+		}
+		got := diagnosis.WithProblems(admin.Status{Clusters: []admin.ClusterStatus{status}}, time.Now()).Problems
+		if !slices.Contains(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
 	})
-	want := admin.Problem{
-		Severity: diagnosis.Warning, Check: "upstreams", Remedy: "check the kubeconfig's server",
-		Cause: "API server " + all[1].Addr + " of cluster test is " + released,
-	}
-	got := diagnosis.WithProblems(admin.Status{Clusters: []admin.ClusterStatus{status}}, time.Now()).Problems
-	if !slices.Contains(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // Behind a TCP load balancer or an SSH tunnel, a stopping server's closed port looks like a reset connection.
@@ -19,7 +20,7 @@ func TestAStoppingServerBehindALoadBalancerFinishesItsWrites(t *testing.T) {
 		"stopped":  {goAway: true, finished: true, aborted: true},
 		"crashed":  {aborted: true},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			all := servers(t, 2)
 			c := run(t, all, func(o *Options) { o.Config.HealthCheck.Interval = 100 * time.Millisecond })
 			server, id := all[1], all[1].Addr

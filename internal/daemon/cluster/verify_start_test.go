@@ -5,11 +5,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func TestACachedAddressOfAnotherClusterDoesNotStopTheStart(t *testing.T) {
 	for uid, want := range map[string]string{"one": "READY", "other": "MISCONFIGURED"} {
-		t.Run(uid, func(t *testing.T) {
+		testnet.Run(t, uid, func(t *testing.T) {
 			ca := fakeapi.NewCA(t)
 			named := []*fakeapi.Server{
 				fakeapi.New(t, fakeapi.Options{CA: ca, UID: "one"}), fakeapi.New(t, fakeapi.Options{CA: ca, UID: "one"}),

@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/firewall"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 const kubeSystem = "/api/v1/namespaces/kube-system"
@@ -88,8 +89,7 @@ func TestAnUnverifiedAddressGetsNoRequest(t *testing.T) {
 		"that forbids":         {fakeapi.Text(403, ""), "HTTP 403"},
 	} {
 		for _, source := range []string{"flag", "discovery"} {
-			t.Run(name+", by "+source, func(t *testing.T) {
-				t.Parallel()
+			testnet.Run(t, name+", by "+source, func(t *testing.T) {
 				all := servers(t, 2)
 				id := all[1].Addr
 				all[1].Handle(kubeSystem, test.response)
@@ -127,8 +127,7 @@ func TestADiscoveredServerIsVerifiedWhenThePrimaryCannotServe(t *testing.T) {
 			})
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			all := servers(t, 2)
 			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 			c := run(t, all[:1], rareProbes, discovering)
@@ -148,8 +147,7 @@ func TestADiscoveredServerIsVerifiedWhenThePrimaryCannotServe(t *testing.T) {
 }
 
 func TestAnAddressOfANameAndARouteThroughAPeerNeedVerification(t *testing.T) {
-	t.Run("DNS", func(t *testing.T) {
-		t.Parallel()
+	testnet.Run(t, "DNS", func(t *testing.T) {
 		c, n := runWithDNS(t)
 		c.awaitState("localhost:443", "READY")
 		n.servers["192.0.2.2"].Handle(kubeSystem, namespaceWith("other"))
@@ -159,9 +157,8 @@ func TestAnAddressOfANameAndARouteThroughAPeerNeedVerification(t *testing.T) {
 		c.wantRefused("192.0.2.2:443", "belongs to another cluster")
 		c.awaitState("192.0.2.1:443", "READY")
 	})
-	t.Run("relay", func(t *testing.T) {
-		t.Parallel()
-		all, peers := servers(t, 2), new(fakePeers)
+	testnet.Run(t, "relay", func(t *testing.T) {
+		all, peers := servers(t, 2), newPeers(t)
 		all[1].Handle(kubeSystem, namespaceWith("other"))
 		peers.offer("peer")
 		c := run(t, all[:1], peers.connect, func(o *Options) {
@@ -180,8 +177,7 @@ func TestAnAddressOfANameAndARouteThroughAPeerNeedVerification(t *testing.T) {
 // The next regular probe is an hour away, so the server is still READY when the request comes.
 func TestAReassignedAddressGetsNoNewConnection(t *testing.T) {
 	for name, i := range map[string]int{"the kubeconfig's server": 0, "another server": 1} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			all := servers(t, 2)
 			c, id := run(t, all, rareProbes), all[i].Addr
 			c.awaitState(all[0].Addr, "READY")
@@ -199,37 +195,40 @@ func TestAReassignedAddressGetsNoNewConnection(t *testing.T) {
 }
 
 func TestAServerThatHasRestartedIsVerifiedForTheWaitingRequest(t *testing.T) {
-	all := servers(t, 2)
-	c, id := run(t, all, rareProbes), all[1].Addr
-	c.awaitState(id, "READY")
-	all[1].CutConnections()
-	c.awaitUnverified(id)
-	if err := c.write(id); err != nil {
-		t.Error(err)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		c, id := run(t, all, rareProbes), all[1].Addr
+		c.awaitState(id, "READY")
+		all[1].CutConnections()
+		c.awaitUnverified(id)
+		if err := c.write(id); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestAServerThatThrottlesStaysVerifiedAndIsNotAskedAgain(t *testing.T) {
-	all := servers(t, 2)
-	c, id := run(t, all, frequentProbes), all[1].Addr
-	c.awaitState(id, "READY")
-	all[1].Handle(kubeSystem, fakeapi.Respond(429, "", "Retry-After", "60"))
-	all[1].Take()
-	all[1].Await(kubeSystem, 1)
-	all[1].Await("/readyz", len(all[1].Requests("/readyz"))+12) // one of them is over a new connection
-	if err := c.write(id); err != nil || len(all[1].Requests(kubeSystem)) != 1 {
-		t.Errorf("the request ended with %v, and the server was asked %d times", err, len(all[1].Requests(kubeSystem)))
-	}
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		c, id := run(t, all, frequentProbes), all[1].Addr
+		c.awaitState(id, "READY")
+		all[1].Handle(kubeSystem, fakeapi.Respond(429, "", "Retry-After", "60"))
+		all[1].Take()
+		all[1].Await(kubeSystem, 1)
+		all[1].Await("/readyz", len(all[1].Requests("/readyz"))+12) // one of them is over a new connection
+		if err := c.write(id); err != nil || len(all[1].Requests(kubeSystem)) != 1 {
+			t.Errorf("the request ended with %v, and the server was asked %d times", err, len(all[1].Requests(kubeSystem)))
+		}
+	})
 }
 
 func TestTheOnlyServerIsUsedAsKubectlUsesIt(t *testing.T) {
 	for name, response := range map[string]http.Handler{
 		"another UID": namespaceWith("other"), "a 429": fakeapi.Text(429, ""), "no response": fakeapi.Never(),
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			all := servers(t, 1)
-			c, id := run(t, all, frequentProbes, shortTimeout), all[0].Addr
+			c, id := run(t, all, frequentProbes), all[0].Addr
 			c.awaitState(id, "READY")
 			all[0].Handle(kubeSystem, response)
 			all[0].CutConnections()
@@ -242,81 +241,89 @@ func TestTheOnlyServerIsUsedAsKubectlUsesIt(t *testing.T) {
 }
 
 func TestTheLastOfSeveralAddressesStillNeedsVerification(t *testing.T) {
-	all := servers(t, 2)
-	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
-	c, id := run(t, all[:1], discovering, frequentProbes), all[0].Addr
-	c.awaitState(all[1].Addr, "READY")
-	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{id}}); err != nil {
-		t.Fatal(err)
-	}
-	c.DropUnlisted(all[1].Addr)
-	c.await("the other server is removed", func() bool { return len(c.members.all()) == 1 })
-	all[0].Handle(kubeSystem, namespaceWith("other"))
-	all[0].CutConnections()
-	c.wantRefused(id, "belongs to another cluster")
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		all[0].SetEndpoints(all[0].Addr, all[1].Addr)
+		c, id := run(t, all[:1], discovering, frequentProbes), all[0].Addr
+		c.awaitState(all[1].Addr, "READY")
+		if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{id}}); err != nil {
+			t.Fatal(err)
+		}
+		c.DropUnlisted(all[1].Addr)
+		c.await("the other server is removed", func() bool { return len(c.members.all()) == 1 })
+		all[0].Handle(kubeSystem, namespaceWith("other"))
+		all[0].CutConnections()
+		c.wantRefused(id, "belongs to another cluster")
+	})
 }
 
 func TestAConfiguredServerThatIsDownCountsAsASecondAddress(t *testing.T) {
-	all := servers(t, 2)
-	all[1].Down()
-	c, id := run(t, all, frequentProbes), all[0].Addr
-	c.awaitState(id, "READY")
-	all[0].Handle(kubeSystem, namespaceWith("other"))
-	all[0].CutConnections()
-	c.wantRefused(id, "belongs to another cluster")
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		all[1].Down()
+		c, id := run(t, all, frequentProbes), all[0].Addr
+		c.awaitState(id, "READY")
+		all[0].Handle(kubeSystem, namespaceWith("other"))
+		all[0].CutConnections()
+		c.wantRefused(id, "belongs to another cluster")
+	})
 }
 
 func TestFollowingARebuiltClusterIsLogged(t *testing.T) {
-	all := servers(t, 1)
-	c := run(t, all, frequentProbes)
-	c.await("the UID is known", func() bool { return c.Report(noPeer).UID != "" })
-	before := c.Report(noPeer).UID
-	all[0].Handle(kubeSystem, namespaceWith("other"))
-	all[0].CutConnections()
-	c.await("a warning with both UIDs", func() bool {
-		return c.logs.FilterMessageSnippet("leads to another cluster").
-			FilterField(zap.String("uid", "other")).FilterField(zap.String("previous", before)).Len() == 1
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 1)
+		c := run(t, all, frequentProbes)
+		c.await("the UID is known", func() bool { return c.Report(noPeer).UID != "" })
+		before := c.Report(noPeer).UID
+		all[0].Handle(kubeSystem, namespaceWith("other"))
+		all[0].CutConnections()
+		c.await("a warning with both UIDs", func() bool {
+			return c.logs.FilterMessageSnippet("leads to another cluster").
+				FilterField(zap.String("uid", "other")).FilterField(zap.String("previous", before)).Len() == 1
+		})
 	})
 }
 
 func TestServersOfAClusterThatHidesItsUIDAreUsed(t *testing.T) {
-	all := servers(t, 2)
-	for _, s := range all {
-		s.Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "no", 0))
-	}
-	c := run(t, all)
-	c.awaitState(all[1].Addr, "READY")
-	if r := c.Report(noPeer); c.write(all[1].Addr) != nil || !r.UIDHidden || r.Problem != "" {
-		t.Errorf("report %+v", r)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		for _, s := range all {
+			s.Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "no", 0))
+		}
+		c := run(t, all)
+		c.awaitState(all[1].Addr, "READY")
+		if r := c.Report(noPeer); c.write(all[1].Addr) != nil || !r.UIDHidden || r.Problem != "" {
+			t.Errorf("report %+v", r)
+		}
+	})
 }
 
 func TestCachedAddressesAreComparedWithTheCachedUID(t *testing.T) {
-	all, directory := servers(t, 3), t.TempDir()
-	all[0].SetEndpoints(all[0].Addr, all[1].Addr, all[2].Addr)
-	withCache := func(o *Options) { o.Directory = directory }
-	c := run(t, all[:1], discovering, withCache)
-	c.awaitState(all[1].Addr, "READY")
-	c.Close()
+	testnet.Test(t, func(t *testing.T) {
+		all, directory := servers(t, 3), t.TempDir()
+		all[0].SetEndpoints(all[0].Addr, all[1].Addr, all[2].Addr)
+		withCache := func(o *Options) { o.Directory = directory }
+		c := run(t, all[:1], discovering, withCache)
+		c.awaitState(all[1].Addr, "READY")
+		c.Close()
 
-	all[0].Down()
-	all[1].Handle(kubeSystem, namespaceWith("other"))
-	all[2].Handle(kubeSystem, fakeapi.Text(500, "")) // so that the foreign server returns its UID first
-	c = run(t, all[:1], discovering, withCache)
-	c.wantRefused(all[1].Addr, "belongs to another cluster")
-	all[2].Handle(kubeSystem)
-	c.awaitState(all[2].Addr, "READY")
+		all[0].Down()
+		all[1].Handle(kubeSystem, namespaceWith("other"))
+		all[2].Handle(kubeSystem, fakeapi.Text(500, "")) // so that the foreign server returns its UID first
+		c = run(t, all[:1], discovering, withCache)
+		c.wantRefused(all[1].Addr, "belongs to another cluster")
+		all[2].Handle(kubeSystem)
+		c.awaitState(all[2].Addr, "READY")
+	})
 }
 
 func TestAnAddressMustBeWhatItWasListedAs(t *testing.T) {
-	t.Run("an advertised host that is an API server", func(t *testing.T) {
-		t.Parallel()
+	testnet.Run(t, "an advertised host that is an API server", func(t *testing.T) {
 		all := servers(t, 2)
 		serveReport(all[0], hosts.Report{Cluster: "prod", UID: "fakeapi"}, all...)
 		run(t, all[:1], discovering).wantRefused(all[1].Addr, "does not respond as one")
 	})
-	t.Run("a discovered API server that is a host", func(t *testing.T) {
-		t.Parallel()
+	testnet.Run(t, "a discovered API server that is a host", func(t *testing.T) {
 		all := servers(t, 2)
 		all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 		serveReport(all[1], hosts.Report{Cluster: "prod", UID: "fakeapi"})
@@ -326,23 +333,27 @@ func TestAnAddressMustBeWhatItWasListedAs(t *testing.T) {
 
 // A host of an earlier release reports itself as READY before it knows the UID.
 func TestAHostThatDoesNotKnowItsClusterYetGetsNoRequest(t *testing.T) {
-	all := servers(t, 2)
-	id := all[1].Addr
-	serveReport(all[0], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
-	serveReport(all[1], hosts.Report{Cluster: "prod"}, all...)
-	c := run(t, all[:1], discovering, frequentProbes)
-	c.wantRefused(id, "does not know its cluster's UID yet")
-	serveReport(all[1], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
-	c.awaitState(id, "READY")
-	serveReport(all[1], hosts.Report{Cluster: "prod", UIDHidden: true}, all...)
-	c.wantRefused(id, "the host reports no UID")
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		id := all[1].Addr
+		serveReport(all[0], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
+		serveReport(all[1], hosts.Report{Cluster: "prod"}, all...)
+		c := run(t, all[:1], discovering, frequentProbes)
+		c.wantRefused(id, "does not know its cluster's UID yet")
+		serveReport(all[1], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
+		c.awaitState(id, "READY")
+		serveReport(all[1], hosts.Report{Cluster: "prod", UIDHidden: true}, all...)
+		c.wantRefused(id, "the host reports no UID")
+	})
 }
 
 func TestAHostSaysThatItDoesNotKnowItsClusterYet(t *testing.T) {
-	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://127.0.0.1:1"}, nil })
-	if r := c.Report(noPeer); r.Problem != hosts.Unidentified {
-		t.Errorf("report %+v", r)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://127.0.0.1:1"}, nil })
+		if r := c.Report(noPeer); r.Problem != hosts.Unidentified {
+			t.Errorf("report %+v", r)
+		}
+	})
 }
 
 // A firewall or a lost machine closes no connection, so the probes' connection does not reveal it.
@@ -368,7 +379,7 @@ func TestAServerThatMayHaveEndedIsNoLongerVerified(t *testing.T) {
 		"it becomes DEGRADED":     {become(health.Degraded), true},
 		"it becomes DOWN":         {become(health.Down), false},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			c, id := unstarted(t)
 			m := c.member(id)
 			check := m.record.BeginRead(false)
@@ -386,49 +397,55 @@ func TestAServerThatMayHaveEndedIsNoLongerVerified(t *testing.T) {
 // An exec plugin can return a new client certificate in the middle of a probe. That replaces the
 // member, but the old member's probe still opens the connection that later probes reuse.
 func TestAProbeConnectionOfAReplacedMemberStillVerifies(t *testing.T) {
-	all := servers(t, 1)
-	c, id := buildWithServers(t, all), all[0].Addr
-	old := c.member(id)
-	old.generation++
-	if err := c.members.refresh(); err != nil || c.member(id).upstream == old.upstream {
-		t.Fatalf("the member was not replaced: %v", err)
-	}
-	c.readUID(t.Context(), old)
-	r := c.prober.Probe(t.Context(), old.target(), "/readyz", false)
-	if !c.member(id).verified() {
-		t.Errorf("the server is not verified after the probe %+v", r)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 1)
+		c, id := buildWithServers(t, all), all[0].Addr
+		old := c.member(id)
+		old.generation++
+		if err := c.members.refresh(); err != nil || c.member(id).upstream == old.upstream {
+			t.Fatalf("the member was not replaced: %v", err)
+		}
+		c.readUID(t.Context(), old)
+		r := c.prober.Probe(t.Context(), old.target(), "/readyz", false)
+		if !c.member(id).verified() {
+			t.Errorf("the server is not verified after the probe %+v", r)
+		}
+	})
 }
 
 func TestAProbeThatOutlivesItsKubeconfigDoesNotCountAgainstTheServer(t *testing.T) {
-	all := servers(t, 1)
-	c, id := buildWithServers(t, all), all[0].Addr
-	old := c.member(id)
-	c.prober.Probe(t.Context(), old.target(), "/readyz", false)
-	check, _ := old.record.BeginProbe()
-	old.identity.origin = "the previous CA"
-	if err := c.members.refresh(); err != nil || c.member(id).record == old.record {
-		t.Fatalf("the member was not replaced: %v", err)
-	}
-	passed := health.Result{Kind: health.Pass, Code: http.StatusOK, CredentialErr: errKubeconfigChanged}
-	identity := c.prober.verify(t.Context(), old, check, verify.Probe{Result: passed, Regular: true})
-	if r := identity.apply(passed, verify.CredentialUntested); r.Kind != health.Local {
-		t.Errorf("the probe's result is %v (%v), want one that says nothing about the server", r.Kind, r.Err)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 1)
+		c, id := buildWithServers(t, all), all[0].Addr
+		old := c.member(id)
+		c.prober.Probe(t.Context(), old.target(), "/readyz", false)
+		check, _ := old.record.BeginProbe()
+		old.identity.origin = "the previous CA"
+		if err := c.members.refresh(); err != nil || c.member(id).record == old.record {
+			t.Fatalf("the member was not replaced: %v", err)
+		}
+		passed := health.Result{Kind: health.Pass, Code: http.StatusOK, CredentialErr: errKubeconfigChanged}
+		identity := c.prober.verify(t.Context(), old, check, verify.Probe{Result: passed, Regular: true})
+		if r := identity.apply(passed, verify.CredentialUntested); r.Kind != health.Local {
+			t.Errorf("the probe's result is %v (%v), want one that says nothing about the server", r.Kind, r.Err)
+		}
+	})
 }
 
 func TestA429AtStartupDoesNotDelayVerification(t *testing.T) {
-	all := servers(t, 2)
-	all[1].Handle(kubeSystem, fakeapi.Respond(429, "", "Retry-After", "60"))
-	c := buildWithServers(t, all)
-	if err := c.CheckIdentity(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	all[1].Handle(kubeSystem)
-	for _, s := range all {
-		m := c.member(s.Addr)
-		if r := c.prober.Probe(t.Context(), m.target(), "/readyz", false); !m.verified() {
-			t.Errorf("%s is not verified after its first probe: %v", s.Addr, r.Err)
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		all[1].Handle(kubeSystem, fakeapi.Respond(429, "", "Retry-After", "60"))
+		c := buildWithServers(t, all)
+		if err := c.CheckIdentity(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-	}
+		all[1].Handle(kubeSystem)
+		for _, s := range all {
+			m := c.member(s.Addr)
+			if r := c.prober.Probe(t.Context(), m.target(), "/readyz", false); !m.verified() {
+				t.Errorf("%s is not verified after its first probe: %v", s.Addr, r.Err)
+			}
+		}
+	})
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package cluster
 
 import (
@@ -16,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // afterAnOutage starts n servers, waits until they are verified, and invalidates them all. From then on,
@@ -70,8 +69,7 @@ func TestAWriteWaitsForVerificationOfThePrimary(t *testing.T) {
 		"a single address was rebuilt": {1, namespaceWith("other"), ""},
 	} {
 		for _, http2 := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, HTTP/2: %t", name, http2), func(t *testing.T) {
-				t.Parallel()
+			testnet.Run(t, fmt.Sprintf("%s, HTTP/2: %t", name, http2), func(t *testing.T) {
 				c, id := afterAnOutage(t, test.servers, test.response)
 				err := c.send(id, true, http2)
 				failed, _ := errors.AsType[*httpclient.Error](err)
@@ -86,42 +84,48 @@ func TestAWriteWaitsForVerificationOfThePrimary(t *testing.T) {
 
 func TestAReadNeedsNoVerificationAtThePrimary(t *testing.T) {
 	t.Parallel()
-	c, id := afterAnOutage(t, 2, fakeapi.Text(429, ""))
-	if err := c.send(id, false, false); err != nil {
-		t.Error(err)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		c, id := afterAnOutage(t, 2, fakeapi.Text(429, ""))
+		if err := c.send(id, false, false); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestAWriteChecksAgainAfterAPanic(t *testing.T) {
-	c, id := afterAnOutage(t, 2, namespaceWith("fakeapi"))
-	planted := plant.At(t, "identity check for a write")
-	if err := c.send(id, true, false); err != nil {
-		t.Error(err)
-	}
-	planted.Await()
+	testnet.Test(t, func(t *testing.T) {
+		c, id := afterAnOutage(t, 2, namespaceWith("fakeapi"))
+		planted := plant.At(t, "identity check for a write")
+		if err := c.send(id, true, false); err != nil {
+			t.Error(err)
+		}
+		planted.Await()
+	})
 }
 
 func TestPassthroughConnectionsNeedNoCredentialOfKuberelay(t *testing.T) {
 	t.Parallel()
-	all := servers(t, 2)
-	all[1].Handle(kubeSystem, fakeapi.Status(401, "Unauthorized", "", 0))
-	c, id := run(t, all, frequentProbes, func(o *Options) {
-		load := o.Config.Connection.Load
-		o.Config.Connection.Load = func() (*rest.Config, error) {
-			config, err := load()
-			config.BearerToken = "refused"
-			return config, err
+	testnet.Test(t, func(t *testing.T) {
+		all := servers(t, 2)
+		all[1].Handle(kubeSystem, fakeapi.Status(401, "Unauthorized", "", 0))
+		c, id := run(t, all, frequentProbes, func(o *Options) {
+			load := o.Config.Connection.Load
+			o.Config.Connection.Load = func() (*rest.Config, error) {
+				config, err := load()
+				config.BearerToken = "refused"
+				return config, err
+			}
+		}), all[1].Addr
+		c.awaitState(id, "MISCONFIGURED")
+		c.await("both servers are in the pool", func() bool { return c.pool.Eligible() == 2 })
+		c.await("a passthrough connection", func() bool {
+			conn, _, err := c.Passthrough().Dial(t.Context(), id)
+			return err == nil && conn.Close() == nil
+		})
+		if c.write(id) == nil {
+			t.Error("a request has gone there without verification")
 		}
-	}), all[1].Addr
-	c.awaitState(id, "MISCONFIGURED")
-	c.await("both servers are in the pool", func() bool { return c.pool.Eligible() == 2 })
-	c.await("a passthrough connection", func() bool {
-		conn, _, err := c.Passthrough().Dial(t.Context(), id)
-		return err == nil && conn.Close() == nil
 	})
-	if c.write(id) == nil {
-		t.Error("a request has gone there without verification")
-	}
 }
 
 func TestA403ForTheUIDAllowsWritesOnlyWithAnotherCredential(t *testing.T) {
@@ -129,8 +133,7 @@ func TestA403ForTheUIDAllowsWritesOnlyWithAnotherCredential(t *testing.T) {
 		token  string
 		probes int // that get the 403 before the write
 	}{{"admin", 3}, {"developer", 3}, {"developer", 0}} {
-		t.Run(fmt.Sprint(test), func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, fmt.Sprint(test), func(t *testing.T) {
 			var token atomic.Value
 			token.Store("admin")
 			all := servers(t, 2)

@@ -50,9 +50,15 @@ type Options struct {
 func Listen(ctx context.Context, address string, o Options, replaced ...net.Listener) (net.Listener, error) {
 	var l net.Listener
 	var err error
-	if path, ok := strings.CutPrefix(address, "unix:"); ok {
+	path, isUnix := strings.CutPrefix(address, "unix:")
+	switch network := NetworkOf(ctx); {
+	case network != nil && isUnix:
+		return network("unix", strings.TrimPrefix(path, "//"))
+	case network != nil:
+		return network("tcp", address)
+	case isUnix:
 		l, err = listenUnix(ctx, path, o)
-	} else {
+	default:
 		config := net.ListenConfig{
 			KeepAlive:       o.KeepAlive, // Only a negative value matters here.
 			KeepAliveConfig: net.KeepAliveConfig{Enable: o.KeepAlive >= 0, Idle: o.KeepAlive, Interval: o.KeepAlive},

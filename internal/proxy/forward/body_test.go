@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -54,25 +55,27 @@ func handlerAt(t *testing.T, serve func(net.Conn)) http.Handler {
 // reuse their connection where possible.
 func TestEarlyResponsesReachTheirClients(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.Serve(t, handlerAt(t, respondEarly(forbidden)))
-	var clients sync.WaitGroup
-	for _, chunked := range []bool{false, true} {
-		for _, size := range []int{20_000, 100_000, 300_000, 900_000} {
-			for _, slow := range []bool{false, size < 200_000} {
-				clients.Go(func() {
-					name := fmt.Sprintf("%d bytes, chunked %t, slow %t", size, chunked, slow)
-					c := uploader{t: t, name: name, address: s.Listener.Addr().String(), slow: slow}
-					defer c.close()
-					for range 15 {
-						if c.post(size, chunked); t.Failed() {
-							return
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.Serve(t, handlerAt(t, respondEarly(forbidden)))
+		var clients sync.WaitGroup
+		for _, chunked := range []bool{false, true} {
+			for _, size := range []int{20_000, 100_000, 300_000, 900_000} {
+				for _, slow := range []bool{false, size < 200_000} {
+					clients.Go(func() {
+						name := fmt.Sprintf("%d bytes, chunked %t, slow %t", size, chunked, slow)
+						c := uploader{t: t, name: name, address: s.Listener.Addr().String(), slow: slow}
+						defer c.close()
+						for range 15 {
+							if c.post(size, chunked); t.Failed() {
+								return
+							}
 						}
-					}
-				})
+					})
+				}
 			}
 		}
-	}
-	clients.Wait()
+		clients.Wait()
+	})
 }
 
 // uploader is a client that sends all of a request before it reads anything.
@@ -94,7 +97,7 @@ func (c *uploader) close() {
 
 func (c *uploader) post(size int, chunked bool) {
 	if c.conn == nil {
-		conn, err := net.Dial("tcp", c.address)
+		conn, err := testnet.Dialer(c.t)(c.t.Context(), "tcp", c.address)
 		if err != nil {
 			c.t.Error(err)
 			return
@@ -145,75 +148,70 @@ func (c *uploader) send(framing string, size int, chunked bool) error {
 // It is unknown where the next request begins after a chunk that cannot be read.
 func TestAnUnreadableBodyClosesTheConnection(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.Serve(t, handlerAt(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }))
-	for name, body := range map[string]string{
-		"no chunk size":             "5\r\nhelloX0\r\n\r\n",
-		"a trailer without a colon": "5\r\nhello\r\n0\r\ntrailer\r\n\r\n",
-		"a size that is no number":  "five\r\nhello\r\n0\r\n\r\n",
-	} {
-		conn, err := net.Dial("tcp", s.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.Serve(t, handlerAt(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }))
+		for name, body := range map[string]string{
+			"no chunk size":             "5\r\nhelloX0\r\n\r\n",
+			"a trailer without a colon": "5\r\nhello\r\n0\r\ntrailer\r\n\r\n",
+			"a size that is no number":  "five\r\nhello\r\n0\r\n\r\n",
+		} {
+			conn := testnet.Dial(t, s.Listener.Addr().String())
+			_ = conn.SetDeadline(time.Now().Add(time.Minute))
+			const headers = "POST /api/v1/pods HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
+			if _, err := io.WriteString(conn,
+				headers+body+"GET /api/v1/smuggled HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
+				t.Fatal(err)
+			}
+			all, err := io.ReadAll(conn)
+			if n := strings.Count(string(all), "HTTP/1.1 "); err != nil || n != 1 ||
+				!strings.HasPrefix(string(all), "HTTP/1.1 400 ") {
+				t.Errorf("%s: %d answers, want one with 400; %v: %q", name, n, err, all)
+			}
+			conn.Close()
 		}
-		_ = conn.SetDeadline(time.Now().Add(time.Minute))
-		const headers = "POST /api/v1/pods HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
-		if _, err := io.WriteString(conn,
-			headers+body+"GET /api/v1/smuggled HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
-			t.Fatal(err)
-		}
-		all, err := io.ReadAll(conn)
-		if n := strings.Count(string(all), "HTTP/1.1 "); err != nil || n != 1 ||
-			!strings.HasPrefix(string(all), "HTTP/1.1 400 ") {
-			t.Errorf("%s: %d answers, want one with 400; %v: %q", name, n, err, all)
-		}
-		conn.Close()
-	}
+	})
 }
 
 // The API server aborts its response during the upload. The client's connection must be closed, with
 // no write after that.
 func TestResponseIsAbortedDuringTheUpload(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.Serve(t, handlerAt(t, func(conn net.Conn) {
-		if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
-			_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.Serve(t, handlerAt(t, func(conn net.Conn) {
+			if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
+				_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")
+			}
+		}))
+		for _, framing := range []string{"Content-Length: 100000", "Transfer-Encoding: chunked"} {
+			conn := testnet.Dial(t, s.Listener.Addr().String())
+			_ = conn.SetDeadline(time.Now().Add(time.Minute))
+			_, _ = fmt.Fprintf(conn, "POST /api HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", framing)
+			got, err := io.ReadAll(conn)
+			if err != nil || !bytes.HasSuffix(got, []byte("half")) {
+				t.Errorf("%s: %q, %v", framing, got, err)
+			}
 		}
-	}))
-	for _, framing := range []string{"Content-Length: 100000", "Transfer-Encoding: chunked"} {
-		conn, err := net.Dial("tcp", s.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(time.Minute))
-		_, _ = fmt.Fprintf(conn, "POST /api HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", framing)
-		got, err := io.ReadAll(conn)
-		if err != nil || !bytes.HasSuffix(got, []byte("half")) {
-			t.Errorf("%s: %q, %v", framing, got, err)
-		}
-	}
+	})
 }
 
 // A client may announce a body and never send it.
 func TestARefusedRequestDoesNotWaitForItsBody(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.Serve(t, handlerAt(t, respondEarly(forbidden)))
-	var all []net.Conn
-	for _, framing := range []string{"Content-Length: 5000", "Transfer-Encoding: chunked"} {
-		conn, err := net.Dial("tcp", s.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.Serve(t, handlerAt(t, respondEarly(forbidden)))
+		var all []net.Conn
+		for _, framing := range []string{"Content-Length: 5000", "Transfer-Encoding: chunked"} {
+			conn := testnet.Dial(t, s.Listener.Addr().String())
+			_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
+			if _, err := fmt.Fprintf(conn, "TRACE /api HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", framing); err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, conn)
 		}
-		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
-		if _, err := fmt.Fprintf(conn, "TRACE /api HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", framing); err != nil {
-			t.Fatal(err)
+		for i, conn := range all {
+			if got, err := io.ReadAll(conn); err != nil || !bytes.HasPrefix(got, []byte("HTTP/1.1 405 ")) {
+				t.Errorf("request %d: %q, %v; want 405 and the connection's end", i, got, err)
+			}
 		}
-		all = append(all, conn)
-	}
-	for i, conn := range all {
-		if got, err := io.ReadAll(conn); err != nil || !bytes.HasPrefix(got, []byte("HTTP/1.1 405 ")) {
-			t.Errorf("request %d: %q, %v; want 405 and the connection's end", i, got, err)
-		}
-	}
+	})
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -14,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // anonymous stands for a configured credential, but has leases that may be sent over plain HTTP.
@@ -109,21 +108,23 @@ func TestACredentialIsCheckedAgainAfterAPanic(t *testing.T) {
 
 func TestTheStatusSaysThatServersDisagreeAboutACredential(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartShared(t, 2)
-	get := func() {
-		if got := r.Do("GET", testdaemon.Pods, "", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != http.StatusOK {
-			t.Fatalf("got %+v", got)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.StartShared(t, 2)
+		get := func() {
+			if got := r.Do("GET", testdaemon.Pods, "", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != http.StatusOK {
+				t.Fatalf("got %+v", got)
+			}
 		}
-	}
-	get()
-	first := r.Servers[len(r.Servers[1].Requests("GET "+testdaemon.Pods))]
-	first.RequireToken(testdaemon.Token)
-	get()
-	testdaemon.AwaitStatus(t, r.Daemon, "the disagreement", func(s admin.Status) bool {
-		c := s.Credentials[0]
-		return !c.Refused && strings.Contains(c.Error, "disagree") && strings.Contains(c.Error, "but not by "+first.Addr)
+		get()
+		first := r.Servers[len(r.Servers[1].Requests("GET "+testdaemon.Pods))]
+		first.RequireToken(testdaemon.Token)
+		get()
+		testdaemon.AwaitStatus(t, r.Daemon, "the disagreement", func(s admin.Status) bool {
+			c := s.Credentials[0]
+			return !c.Refused && strings.Contains(c.Error, "disagree") && strings.Contains(c.Error, "but not by "+first.Addr)
+		})
+		if err := r.Daemon.Ready(); err != nil {
+			t.Error(err)
+		}
 	})
-	if err := r.Daemon.Ready(); err != nil {
-		t.Error(err)
-	}
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -14,36 +12,38 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // Creates are sent before the health checks notice a stopped server. Each must reach the other server
 // exactly once.
 func TestARefusedWriteGoesToAnotherServerOnce(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 3))
-	r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
-	bound := r.Bound()
-	r.Servers[bound].Down()
-	got := r.Do("POST", "/api/v1/pods", "{}")
-	if got.Code != 201 || r.Received("POST /api/v1/pods") != 1 {
-		t.Fatalf("response %+v, %d creates received, want 201 and 1", got, r.Received("POST /api/v1/pods"))
-	}
-	r.AwaitState(bound, "DOWN")
-	r.Servers[bound].Up()
-	r.AwaitState(bound, "READY")
-	if w := r.State(bound).Weight; w >= 1 {
-		t.Errorf("weight %v right after DOWN → READY, want slow start", w)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 3))
+		r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
+		bound := r.Bound()
+		r.Servers[bound].Down()
+		got := r.Do("POST", "/api/v1/pods", "{}")
+		if got.Code != 201 || r.Received("POST /api/v1/pods") != 1 {
+			t.Fatalf("response %+v, %d creates received, want 201 and 1", got, r.Received("POST /api/v1/pods"))
+		}
+		r.AwaitState(bound, "DOWN")
+		r.Servers[bound].Up()
+		r.AwaitState(bound, "READY")
+		if w := r.State(bound).Weight; w >= 1 {
+			t.Errorf("weight %v right after DOWN → READY, want slow start", w)
+		}
+	})
 }
 
 // A server freezes with requests in flight. Reads are retried at another server, and creates fail as
 // "may have been processed".
 func TestHungServer(t *testing.T) {
-	// Not parallel: the other servers have to answer their probes within a second.
+	t.Parallel()
 	for name, fault := range map[string]fakeapi.Fault{"frozen": fakeapi.Freeze, "one-way loss": fakeapi.Mute} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := testdaemon.Start(t, testdaemon.Servers(t, 3), testdaemon.NoticeHungServers)
+		testnet.Run(t, name, func(t *testing.T) {
+			r := testdaemon.Start(t, testdaemon.Servers(t, 3))
 			r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 			r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
 			bound := r.Bound()
@@ -89,81 +89,89 @@ func TestHungServer(t *testing.T) {
 // is up: nothing was sent, so a create may go elsewhere.
 func TestHungHandshakeIsRetriedForEveryVerb(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, withoutHTTP2(t, 2), testdaemon.RareProbes)
-	r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
-	bound := r.Bound()
-	r.Servers[bound].SetFault(fakeapi.HangHandshake)
-	r.Servers[bound].CutConnections()
-	got := r.Do("POST", "/api/v1/pods", "{}")
-	if got.Code != 201 || r.Received("POST /api/v1/pods") != 1 {
-		t.Errorf("response %+v, %d creates received, want 201 and 1", got, r.Received("POST /api/v1/pods"))
-	}
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, withoutHTTP2(t, 2), testdaemon.RareProbes)
+		r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
+		bound := r.Bound()
+		r.Servers[bound].SetFault(fakeapi.HangHandshake)
+		r.Servers[bound].CutConnections()
+		got := r.Do("POST", "/api/v1/pods", "{}")
+		if got.Code != 201 || r.Received("POST /api/v1/pods") != 1 {
+			t.Errorf("response %+v, %d creates received, want 201 and 1", got, r.Received("POST /api/v1/pods"))
+		}
+	})
 }
 
 // The server closes idle connections just as a request is sent.
 func TestKeepAliveRace(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.RareProbes)
-	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
-	bound := r.Bound()
-	for range 5 {
-		if n := r.Servers[bound].CloseIdleOnNextByte(); n == 0 {
-			t.Fatal("no idle connection to close")
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.RareProbes)
+		r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
+		bound := r.Bound()
+		for range 5 {
+			if n := r.Servers[bound].CloseIdleOnNextByte(); n == 0 {
+				t.Fatal("no idle connection to close")
+			}
+			if got := r.Do("GET", "/api/v1/pods?resourceVersion=0", ""); got.Code != 200 {
+				t.Errorf("read: %+v", got)
+			}
+			if got := r.Do("GET", "/api/v1/pods?resourceVersion=0", ""); got.Code != 200 {
+				t.Errorf("read: %+v", got)
+			}
 		}
-		if got := r.Do("GET", "/api/v1/pods?resourceVersion=0", ""); got.Code != 200 {
-			t.Errorf("read: %+v", got)
+		if s := r.State(bound); s.Breaker != "closed" || s.State != "READY" {
+			t.Errorf("a race on idle connections is nobody's fault: %+v", s)
 		}
-		if got := r.Do("GET", "/api/v1/pods?resourceVersion=0", ""); got.Code != 200 {
-			t.Errorf("read: %+v", got)
-		}
-	}
-	if s := r.State(bound); s.Breaker != "closed" || s.State != "READY" {
-		t.Errorf("a race on idle connections is nobody's fault: %+v", s)
-	}
+	})
 }
 
 // While every server is DOWN, a request is held, and then gets a Status with Retry-After.
 func TestARequestIsHeldAndThenRefusedWhileAllServersAreDown(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
-	for _, s := range r.Servers {
-		s.Down()
-	}
-	begun := time.Now()
-	got := r.Do("POST", "/api/v1/pods", "{}")
-	if held := time.Since(begun); held < time.Second {
-		t.Errorf("answered after %v, want it held for 2 s", held)
-	}
-	var status metav1.Status
-	if err := json.Unmarshal([]byte(got.Body), &status); err != nil {
-		t.Fatalf("no Status: %v: %s", err, got.Body)
-	}
-	if got.Code != 503 || got.Header.Get("Retry-After") != "1" || got.Header.Get("Content-Type") != "application/json" ||
-		status.Kind != "Status" || status.Code != 503 || status.Reason != metav1.StatusReasonServiceUnavailable ||
-		status.Details == nil || status.Details.RetryAfterSeconds != 1 || len(status.Details.Causes) == 0 {
-		t.Errorf("response %d %v %+v, want a 503 Status with Retry-After: 1", got.Code, got.Header, status)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+		for _, s := range r.Servers {
+			s.Down()
+		}
+		begun := time.Now()
+		got := r.Do("POST", "/api/v1/pods", "{}")
+		if held := time.Since(begun); held < time.Second {
+			t.Errorf("answered after %v, want it held for 2 s", held)
+		}
+		var status metav1.Status
+		if err := json.Unmarshal([]byte(got.Body), &status); err != nil {
+			t.Fatalf("no Status: %v: %s", err, got.Body)
+		}
+		if got.Code != 503 || got.Header.Get("Retry-After") != "1" || got.Header.Get("Content-Type") != "application/json" ||
+			status.Kind != "Status" || status.Code != 503 || status.Reason != metav1.StatusReasonServiceUnavailable ||
+			status.Details == nil || status.Details.RetryAfterSeconds != 1 || len(status.Details.Causes) == 0 {
+			t.Errorf("response %d %v %+v, want a 503 Status with Retry-After: 1", got.Code, got.Header, status)
+		}
+	})
 }
 
 // TestHeldRequestIsMadeWhenAServerIsBack holds a create while every server is
 // DOWN, and then starts one of them.
 func TestHeldRequestIsMadeWhenAServerIsBack(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.QuickProbes, func(cfg *config.Configuration) {
-		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.QuickProbes, func(cfg *config.Configuration) {
+			cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute
+		})
+		r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
+		for i, s := range r.Servers {
+			s.Down()
+			r.AwaitState(i, "DOWN")
+		}
+		held := make(chan testdaemon.Reply, 1)
+		go func() { held <- r.Do("POST", "/api/v1/pods", "{}") }()
+		r.AwaitInFlight(1)
+		r.Servers[0].Up()
+		if got := <-held; got.Code != 201 || r.Received("POST /api/v1/pods") != 1 {
+			t.Errorf("a held create: %+v, received %d times, want it made once", got, r.Received("POST /api/v1/pods"))
+		}
 	})
-	r.Handle("POST /api/v1/pods", fakeapi.Text(201, "made"))
-	for i, s := range r.Servers {
-		s.Down()
-		r.AwaitState(i, "DOWN")
-	}
-	held := make(chan testdaemon.Reply, 1)
-	go func() { held <- r.Do("POST", "/api/v1/pods", "{}") }()
-	r.AwaitInFlight(1)
-	r.Servers[0].Up()
-	if got := <-held; got.Code != 201 || r.Received("POST /api/v1/pods") != 1 {
-		t.Errorf("a held create: %+v, received %d times, want it made once", got, r.Received("POST /api/v1/pods"))
-	}
 }
 
 // If no server was ever READY, a request fails at once with the reason. It gets no Retry-After if
@@ -178,7 +186,7 @@ func TestARequestIsNotHeldIfNoServerWasEverReady(t *testing.T) {
 		"refused":     {(*fakeapi.Server).Down, "DOWN (connection refused)", "1"},
 		"certificate": {func(s *fakeapi.Server) { s.SetCertificate(fakeapi.OtherCA) }, "MISCONFIGURED (certificate", ""},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			s := fakeapi.New(t, fakeapi.Options{})
 			c.spoil(s)
 			r := testdaemon.Start(t, nil, func(cfg *config.Configuration) {
@@ -203,20 +211,22 @@ func TestARequestIsNotHeldIfNoServerWasEverReady(t *testing.T) {
 // Every server fails /readyz but still serves requests, as when etcd is in trouble.
 func TestDegradedServersAreUsedIfNoneIsReady(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.QuickProbes)
-	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "from the cache"))
-	for _, s := range r.Servers {
-		s.FailReadyz("etcd", "etcd-readiness")
-		s.FailLivez("etcd")
-	}
-	for i := range r.Servers {
-		r.AwaitState(i, "DEGRADED")
-	}
-	for range 50 {
-		if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 200 {
-			t.Fatalf("read: %+v", got)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.QuickProbes)
+		r.Handle("GET /api/v1/pods", fakeapi.Text(200, "from the cache"))
+		for _, s := range r.Servers {
+			s.FailReadyz("etcd", "etcd-readiness")
+			s.FailLivez("etcd")
 		}
-	}
+		for i := range r.Servers {
+			r.AwaitState(i, "DEGRADED")
+		}
+		for range 50 {
+			if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 200 {
+				t.Fatalf("read: %+v", got)
+			}
+		}
+	})
 }
 
 // TestAServerWithABadCertificateGetsNoRequest shows certificates that must not be accepted.
@@ -225,8 +235,7 @@ func TestAServerWithABadCertificateGetsNoRequest(t *testing.T) {
 	for name, kind := range map[string]fakeapi.Certificate{
 		"other CA": fakeapi.OtherCA, "wrong name": fakeapi.WrongName, "expired": fakeapi.Expired,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 			bound := r.Bound()
@@ -257,21 +266,23 @@ func TestAServerWithABadCertificateGetsNoRequest(t *testing.T) {
 // The other cluster's server is down when kuberelay starts.
 func TestServerOfAnotherClusterIsMisconfiguredLater(t *testing.T) {
 	t.Parallel()
-	ca := fakeapi.NewCA(t)
-	mine := fakeapi.New(t, fakeapi.Options{CA: ca, UID: "mine"})
-	other := fakeapi.New(t, fakeapi.Options{CA: ca, UID: "other"})
-	other.Down()
-	r := testdaemon.Start(t, []*fakeapi.Server{mine}, testdaemon.QuickProbes, func(cfg *config.Configuration) {
-		cfg.Clusters[0].Servers = []string{other.URL}
+	testnet.Test(t, func(t *testing.T) {
+		ca := fakeapi.NewCA(t)
+		mine := fakeapi.New(t, fakeapi.Options{CA: ca, UID: "mine"})
+		other := fakeapi.New(t, fakeapi.Options{CA: ca, UID: "other"})
+		other.Down()
+		r := testdaemon.Start(t, []*fakeapi.Server{mine}, testdaemon.QuickProbes, func(cfg *config.Configuration) {
+			cfg.Clusters[0].Servers = []string{other.URL}
+		})
+		r.Servers = append(r.Servers, other)
+		r.AwaitState(1, "DOWN")
+		other.Up()
+		r.AwaitState(1, "MISCONFIGURED")
+		mine.Down()
+		r.AwaitState(0, "DOWN")
+		other.Handle("GET /api/v1/pods", fakeapi.Text(200, "of another cluster"))
+		if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 503 {
+			t.Errorf("response %+v, want 503 rather than another cluster's", got)
+		}
 	})
-	r.Servers = append(r.Servers, other)
-	r.AwaitState(1, "DOWN")
-	other.Up()
-	r.AwaitState(1, "MISCONFIGURED")
-	mine.Down()
-	r.AwaitState(0, "DOWN")
-	other.Handle("GET /api/v1/pods", fakeapi.Text(200, "of another cluster"))
-	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 503 {
-		t.Errorf("response %+v, want 503 rather than another cluster's", got)
-	}
 }

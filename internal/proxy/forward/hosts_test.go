@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -12,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // twoHosts returns a listener whose two upstreams count as kuberelay hosts.
@@ -30,27 +29,29 @@ func hostError(a answer.Status) http.Handler {
 
 func TestAHostsOwnErrorSendsAReadToAnotherHost(t *testing.T) {
 	t.Parallel()
-	for _, a := range []answer.Status{answer.NoUpstream("none"), answer.BadGateway("lost")} {
-		s := twoHosts(t)
-		first := make(chan struct{}, 1)
-		first <- struct{}{}
-		for _, server := range s.Servers {
-			server.Handle("GET /api/v1/nodes", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-				select {
-				case <-first:
-					hostError(a).ServeHTTP(w, q)
-				default:
-					fakeapi.Text(http.StatusOK, "fine").ServeHTTP(w, q)
+	testnet.Test(t, func(t *testing.T) {
+		for _, a := range []answer.Status{answer.NoUpstream("none"), answer.BadGateway("lost")} {
+			s := twoHosts(t)
+			first := make(chan struct{}, 1)
+			first <- struct{}{}
+			for _, server := range s.Servers {
+				server.Handle("GET /api/v1/nodes", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+					select {
+					case <-first:
+						hostError(a).ServeHTTP(w, q)
+					default:
+						fakeapi.Text(http.StatusOK, "fine").ServeHTTP(w, q)
+					}
+				}))
+			}
+			s.Read(s.Open("/api/v1/nodes"), "fine")
+			for i, server := range s.Servers {
+				if got := server.Requests("GET /api/v1/nodes"); len(got) != 1 || got[0].Header.Get(hosts.AttemptHeader) == "" {
+					t.Errorf("after %d, host %d got %+v, want one request with %s", a.Code, i, got, hosts.AttemptHeader)
 				}
-			}))
-		}
-		s.Read(s.Open("/api/v1/nodes"), "fine")
-		for i, server := range s.Servers {
-			if got := server.Requests("GET /api/v1/nodes"); len(got) != 1 || got[0].Header.Get(hosts.AttemptHeader) == "" {
-				t.Errorf("after %d, host %d got %+v, want one request with %s", a.Code, i, got, hosts.AttemptHeader)
 			}
 		}
-	}
+	})
 }
 
 func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
@@ -62,8 +63,7 @@ func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
 		"revoked": {answer.Status{Code: http.StatusUnauthorized, Message: hosts.RevokedMessage}, http.StatusUnauthorized},
 		"denied":  {answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage), http.StatusOK},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			s := twoHosts(t)
 			events := s.Watch("&resourceVersion=100")
 			s.Next(events, s.History.Happen("ADDED", "a"))
@@ -80,7 +80,7 @@ func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
 			if got := s.Servers[1-first].Requests(testdaemon.PodWatches); len(got) > 0 {
 				t.Errorf("the other host got %+v, want no watch", got)
 			}
-			resp, err := http.Get(s.URL + "/version")
+			resp, err := s.Client.Get(s.URL + "/version")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -93,19 +93,21 @@ func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
 
 func TestAWriteGoesToAnotherHostOnlyIfTheClusterHasRefusedTheCredential(t *testing.T) {
 	t.Parallel()
-	for attempts, a := range map[int]answer.Status{2: answer.RefusedCredential("id"), 1: answer.BadGateway("lost")} {
-		s := twoHosts(t)
-		for _, server := range s.Servers {
-			server.Handle("POST /api/v1/nodes", hostError(a))
+	testnet.Test(t, func(t *testing.T) {
+		for attempts, a := range map[int]answer.Status{2: answer.RefusedCredential("id"), 1: answer.BadGateway("lost")} {
+			s := twoHosts(t)
+			for _, server := range s.Servers {
+				server.Handle("POST /api/v1/nodes", hostError(a))
+			}
+			resp, err := s.Client.Post(s.URL+"/api/v1/nodes", "application/json", strings.NewReader("{}"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			body, got := testdaemon.ReadAll(t, resp),
+				len(s.Servers[0].Requests("POST /api/v1/nodes"))+len(s.Servers[1].Requests("POST /api/v1/nodes"))
+			if got != attempts || !strings.Contains(body, string(a.Cause)) {
+				t.Errorf("%s after %d attempts, want %s after %d", body, got, a.Cause, attempts)
+			}
 		}
-		resp, err := http.Post(s.URL+"/api/v1/nodes", "application/json", strings.NewReader("{}"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		body, got := testdaemon.ReadAll(t, resp),
-			len(s.Servers[0].Requests("POST /api/v1/nodes"))+len(s.Servers[1].Requests("POST /api/v1/nodes"))
-		if got != attempts || !strings.Contains(body, string(a.Cause)) {
-			t.Errorf("%s after %d attempts, want %s after %d", body, got, a.Cause, attempts)
-		}
-	}
+	})
 }

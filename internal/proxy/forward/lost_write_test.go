@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -10,6 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 var retryWrites = testdaemon.EditListener(func(l *config.Listener) { l.RetryWrites = new(true) })
@@ -33,8 +32,7 @@ func TestOnlyALostResponseRepeatsAWrite(t *testing.T) {
 		"the server's own 504": {fakeapi.Timeout504(), 504, false},
 		"a leader change":      {fakeapi.Text(500, "etcdserver: leader changed"), 500, false},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			const put = "PUT " + testdaemon.Pods + "/a"
 			r := testdaemon.Start(t, testdaemon.Servers(t, 2), retryWrites)
 			bound := r.Bound()
@@ -49,28 +47,32 @@ func TestOnlyALostResponseRepeatsAWrite(t *testing.T) {
 
 func TestTheOnlyAddressGetsTheRepeatOverANewConnection(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 1), retryWrites)
-	r.Do("GET", testdaemon.Pods+"?watch=true", "") // it waits for an HTTP/2 connection
-	r.Handle("PUT "+testdaemon.Pods+"/a", fakeapi.ResetStreamMidBody(1), fakeapi.Text(200, "{}"))
-	got, sent := r.Do("PUT", testdaemon.Pods+"/a", "{}"), r.Servers[0].Requests("PUT "+testdaemon.Pods+"/a")
-	if got.Code != 200 || len(sent) != 2 || sent[1].Reused {
-		t.Errorf("got %+v after %+v", got, sent)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 1), retryWrites)
+		r.Do("GET", testdaemon.Pods+"?watch=true", "") // it waits for an HTTP/2 connection
+		r.Handle("PUT "+testdaemon.Pods+"/a", fakeapi.ResetStreamMidBody(1), fakeapi.Text(200, "{}"))
+		got, sent := r.Do("PUT", testdaemon.Pods+"/a", "{}"), r.Servers[0].Requests("PUT "+testdaemon.Pods+"/a")
+		if got.Code != 200 || len(sent) != 2 || sent[1].Reused {
+			t.Errorf("got %+v after %+v", got, sent)
+		}
+	})
 }
 
 func TestAStartingServersRefusalDoesNotUseUpTheRetry(t *testing.T) {
 	t.Parallel()
-	const unauthorized = `pods "a" is forbidden: User "ann" cannot update resource "pods"`
-	for _, c := range []struct {
-		message         string
-		api, code, sent int
-	}{{unauthorized, 403, 200, 3}, {unauthorized, 200, 502, 2}, {`pods "a" is forbidden: exceeded quota`, 403, 502, 2}} {
-		r := testdaemon.Start(t, testdaemon.Servers(t, 1), retryWrites)
-		r.Handle("/api", fakeapi.Text(c.api, "{}"))
-		const put = "PUT " + testdaemon.Pods + "/a"
-		r.Handle(put, fakeapi.Hangup(), fakeapi.Status(403, "Forbidden", c.message, 0), fakeapi.Text(200, "{}"))
-		if got := r.Do("PUT", testdaemon.Pods+"/a", "{}"); got.Code != c.code || r.Received(put) != c.sent {
-			t.Errorf("%+v: got %+v after %d attempts", c, got, r.Received(put))
+	testnet.Test(t, func(t *testing.T) {
+		const unauthorized = `pods "a" is forbidden: User "ann" cannot update resource "pods"`
+		for _, c := range []struct {
+			message         string
+			api, code, sent int
+		}{{unauthorized, 403, 200, 3}, {unauthorized, 200, 502, 2}, {`pods "a" is forbidden: exceeded quota`, 403, 502, 2}} {
+			r := testdaemon.Start(t, testdaemon.Servers(t, 1), retryWrites)
+			r.Handle("/api", fakeapi.Text(c.api, "{}"))
+			const put = "PUT " + testdaemon.Pods + "/a"
+			r.Handle(put, fakeapi.Hangup(), fakeapi.Status(403, "Forbidden", c.message, 0), fakeapi.Text(200, "{}"))
+			if got := r.Do("PUT", testdaemon.Pods+"/a", "{}"); got.Code != c.code || r.Received(put) != c.sent {
+				t.Errorf("%+v: got %+v after %d attempts", c, got, r.Received(put))
+			}
 		}
-	}
+	})
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -17,7 +15,7 @@ import (
 // Audit-Id of another request, once it has sent back a right one.
 func TestAResponseToAnotherRequestIsNotPassedOn(t *testing.T) {
 	t.Parallel()
-	overBothProtocols(t, 2, testMismatchedResponses)
+	overBothProtocols(t, "", 2, testMismatchedResponses)
 }
 
 func testMismatchedResponses(t *testing.T, r *testdaemon.Relay) {

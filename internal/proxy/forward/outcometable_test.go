@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -13,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // Each case injects one fault at the client's primary server. It checks the response, the number of
@@ -66,8 +65,7 @@ func TestOutcomeTable(t *testing.T) {
 		{"404 passes", "GET", pods + "/p", fakeapi.Text(404, "nope"), 404, "nope", 1, ""},
 		{"409 passes", "PUT", pods + "/p", fakeapi.Text(409, "conflict"), 409, "conflict", 1, ""},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, c.name, func(t *testing.T) {
 			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			bound := r.Bound()
 			openHTTP2(r)
@@ -99,130 +97,140 @@ func TestOutcomeTable(t *testing.T) {
 // Errors from behind the API server are repeated far beyond the breaker's threshold.
 func TestErrorsOfBackendsDoNotOpenTheBreaker(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
-	bound := r.Bound()
-	for path, fault := range map[string]http.Handler{
-		"/api/v1/namespaces/x/pods":                   fakeapi.Webhook500(),
-		"/api/v1/namespaces/x/pods/p/log":             fakeapi.Kubelet500(),
-		"/apis/metrics.k8s.io/v1beta1/nodes":          fakeapi.Aggregated503(),
-		"/api/v1/namespaces/x/services/s/proxy/":      fakeapi.Text(502, "bad gateway"),
-		"/apis/apps/v1/namespaces/x/deployments":      fakeapi.APF(),
-		"/api/v1/namespaces/x/configmaps":             fakeapi.TooLargeResourceVersion504(),
-		"/api/v1/namespaces/x/secrets?timeout=1ns":    fakeapi.Timeout504(),
-		"/apis/batch/v1/namespaces/x/jobs/j/finalize": fakeapi.Text(404, "not found"),
-	} {
-		r.Handle("GET "+path, fault)
-		for range 30 {
-			if got := r.Do("GET", path, ""); got.Err != nil || got.Code < 400 {
-				t.Fatalf("%s: %d %v, want the fault to pass", path, got.Code, got.Err)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+		bound := r.Bound()
+		for path, fault := range map[string]http.Handler{
+			"/api/v1/namespaces/x/pods":                   fakeapi.Webhook500(),
+			"/api/v1/namespaces/x/pods/p/log":             fakeapi.Kubelet500(),
+			"/apis/metrics.k8s.io/v1beta1/nodes":          fakeapi.Aggregated503(),
+			"/api/v1/namespaces/x/services/s/proxy/":      fakeapi.Text(502, "bad gateway"),
+			"/apis/apps/v1/namespaces/x/deployments":      fakeapi.APF(),
+			"/api/v1/namespaces/x/configmaps":             fakeapi.TooLargeResourceVersion504(),
+			"/api/v1/namespaces/x/secrets?timeout=1ns":    fakeapi.Timeout504(),
+			"/apis/batch/v1/namespaces/x/jobs/j/finalize": fakeapi.Text(404, "not found"),
+		} {
+			r.Handle("GET "+path, fault)
+			for range 30 {
+				if got := r.Do("GET", path, ""); got.Err != nil || got.Code < 400 {
+					t.Fatalf("%s: %d %v, want the fault to pass", path, got.Code, got.Err)
+				}
+			}
+			if s := r.State(bound); s.Breaker != "closed" || s.State != "READY" {
+				t.Errorf("after 30 × %s: breaker %s, state %s, want closed and READY", path, s.Breaker, s.State)
 			}
 		}
-		if s := r.State(bound); s.Breaker != "closed" || s.State != "READY" {
-			t.Errorf("after 30 × %s: breaker %s, state %s, want closed and READY", path, s.Breaker, s.State)
-		}
-	}
+	})
 }
 
 // TestTheBreakerOpensAlthoughProbesPass gives a server that fails its requests
 // while its probes pass.
 func TestTheBreakerOpensAlthoughProbesPass(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2), func(cfg *config.Configuration) {
-		cfg.Clusters[0].Balancer.Breaker.OpenFor = time.Minute
-	})
-	bound := r.Bound()
-	const path = "/api/v1/namespaces/x/pods"
-	r.Servers[bound].Handle("GET "+path, fakeapi.Text(503, "overloaded"))
-	r.Servers[1-bound].Handle("GET "+path, fakeapi.Text(200, "fine"))
-	for i := range 20 {
-		if got := r.Do("GET", path, ""); got.Code != 200 {
-			t.Fatalf("read %d: %d %s", i, got.Code, got.Body)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2), func(cfg *config.Configuration) {
+			cfg.Clusters[0].Balancer.Breaker.OpenFor = time.Minute
+		})
+		bound := r.Bound()
+		const path = "/api/v1/namespaces/x/pods"
+		r.Servers[bound].Handle("GET "+path, fakeapi.Text(503, "overloaded"))
+		r.Servers[1-bound].Handle("GET "+path, fakeapi.Text(200, "fine"))
+		for i := range 20 {
+			if got := r.Do("GET", path, ""); got.Code != 200 {
+				t.Fatalf("read %d: %d %s", i, got.Code, got.Body)
+			}
 		}
-	}
-	if s := r.State(bound); s.Breaker != "open" {
-		t.Errorf("breaker %s after 5 failures in a row, want open", s.Breaker)
-	}
-	if n := len(r.Servers[bound].Requests("GET " + path)); n != 5 {
-		t.Errorf("%d reads reached the failing server, want 5: then its breaker is open", n)
-	}
+		if s := r.State(bound); s.Breaker != "open" {
+			t.Errorf("breaker %s after 5 failures in a row, want open", s.Breaker)
+		}
+		if n := len(r.Servers[bound].Requests("GET " + path)); n != 5 {
+			t.Errorf("%d reads reached the failing server, want 5: then its breaker is open", n)
+		}
+	})
 }
 
 func TestAPFResponseIsByteIdentical(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
-	r.Handle("GET /api/v1/pods", fakeapi.APF())
-	direct := &http.Client{Transport: transportFor(t, r.Servers[0])}
-	defer direct.CloseIdleConnections()
-	req, err := http.NewRequest("GET", r.Servers[0].URL+"/api/v1/pods", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := direct.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := testdaemon.ReadAll(t, resp)
-	got := r.Do("GET", "/api/v1/pods", "")
-	if got.Code != resp.StatusCode || got.Body != want {
-		t.Errorf("response %d %q, want %d %q", got.Code, got.Body, resp.StatusCode, want)
-	}
-	for name, values := range resp.Header {
-		if name == "Date" || name == "Audit-Id" {
-			continue
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 1))
+		r.Handle("GET /api/v1/pods", fakeapi.APF())
+		direct := &http.Client{Transport: transportFor(t, r.Servers[0])}
+		defer direct.CloseIdleConnections()
+		req, err := http.NewRequest("GET", r.Servers[0].URL+"/api/v1/pods", nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if strings.Join(got.Header[name], "\n") != strings.Join(values, "\n") {
-			t.Errorf("header %s: %q, want %q", name, got.Header[name], values)
+		resp, err := direct.Do(req)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		want := testdaemon.ReadAll(t, resp)
+		got := r.Do("GET", "/api/v1/pods", "")
+		if got.Code != resp.StatusCode || got.Body != want {
+			t.Errorf("response %d %q, want %d %q", got.Code, got.Body, resp.StatusCode, want)
+		}
+		for name, values := range resp.Header {
+			if name == "Date" || name == "Audit-Id" {
+				continue
+			}
+			if strings.Join(got.Header[name], "\n") != strings.Join(values, "\n") {
+				t.Errorf("header %s: %q, want %q", name, got.Header[name], values)
+			}
+		}
+	})
 }
 
 // A pod and an aggregated API imitate the response of an API server that is shutting down.
 func TestABackendsShutdownIsNotTakenForTheAPIServers(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
-	bound := r.Bound()
-	const pod = "/api/v1/namespaces/x/pods/p/proxy/api"
-	fault := fakeapi.ShuttingDown503()
-	r.Handle("POST "+pod, fault)
-	if got := r.Do("POST", pod, "{}"); got.Code != 503 {
-		t.Errorf("response %+v, want the pod's", got)
-	}
-	if n := r.Received("POST " + pod); n != 1 {
-		t.Errorf("the pod got the request %d times, want once", n)
-	}
-	const metrics = "/apis/metrics.k8s.io/v1beta1/nodes"
-	r.Handle("GET "+metrics, fault)
-	if got := r.Do("GET", metrics, ""); got.Code != 503 {
-		t.Errorf("response %+v, want the aggregated API's", got)
-	}
-	if n := r.Received("GET " + metrics); n > 2 {
-		t.Errorf("the aggregated API was asked %d times, want twice at most", n)
-	}
-	if n := r.Logs.FilterMessage("API server is DEGRADED").Len(); n != 0 {
-		t.Errorf("%d changes to DEGRADED, want none: %+v", n, r.State(bound))
-	}
-	// Connection: close marks the API server's own response.
-	r.Servers[bound].Handle("POST "+pod, fakeapi.ShuttingDown429())
-	r.Servers[1-bound].Handle("POST "+pod, fakeapi.Text(200, "fine"))
-	if got := r.Do("POST", pod, "{}"); got.Code != 200 {
-		t.Errorf("response %+v, want the other API server's", got)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+		bound := r.Bound()
+		const pod = "/api/v1/namespaces/x/pods/p/proxy/api"
+		fault := fakeapi.ShuttingDown503()
+		r.Handle("POST "+pod, fault)
+		if got := r.Do("POST", pod, "{}"); got.Code != 503 {
+			t.Errorf("response %+v, want the pod's", got)
+		}
+		if n := r.Received("POST " + pod); n != 1 {
+			t.Errorf("the pod got the request %d times, want once", n)
+		}
+		const metrics = "/apis/metrics.k8s.io/v1beta1/nodes"
+		r.Handle("GET "+metrics, fault)
+		if got := r.Do("GET", metrics, ""); got.Code != 503 {
+			t.Errorf("response %+v, want the aggregated API's", got)
+		}
+		if n := r.Received("GET " + metrics); n > 2 {
+			t.Errorf("the aggregated API was asked %d times, want twice at most", n)
+		}
+		if n := r.Logs.FilterMessage("API server is DEGRADED").Len(); n != 0 {
+			t.Errorf("%d changes to DEGRADED, want none: %+v", n, r.State(bound))
+		}
+		// Connection: close marks the API server's own response.
+		r.Servers[bound].Handle("POST "+pod, fakeapi.ShuttingDown429())
+		r.Servers[1-bound].Handle("POST "+pod, fakeapi.Text(200, "fine"))
+		if got := r.Do("POST", pod, "{}"); got.Code != 200 {
+			t.Errorf("response %+v, want the other API server's", got)
+		}
+	})
 }
 
 // The API server aborts its response when an aggregated API does. That is not a failure of the API
 // server.
 func TestABrokenResponseOfAnAggregatedAPIDoesNotOpenTheBreaker(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
-	r.Handle("GET /apis/metrics.k8s.io/v1beta1/nodes", fakeapi.RSTMidBody(1<<20, 1000))
-	for range 10 {
-		if got := r.Do("GET", "/apis/metrics.k8s.io/v1beta1/nodes", ""); got.Err == nil {
-			t.Fatalf("response %+v, want it broken off", got)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 1))
+		r.Handle("GET /apis/metrics.k8s.io/v1beta1/nodes", fakeapi.RSTMidBody(1<<20, 1000))
+		for range 10 {
+			if got := r.Do("GET", "/apis/metrics.k8s.io/v1beta1/nodes", ""); got.Err == nil {
+				t.Fatalf("response %+v, want it broken off", got)
+			}
 		}
-	}
-	if s := r.State(0); s.Breaker != "closed" || r.Logs.FilterMessage("API server is SUSPECT").Len() != 0 {
-		t.Errorf("breaker %s, state %s (%s), want closed and READY all the time", s.Breaker, s.State, s.Reason)
-	}
+		if s := r.State(0); s.Breaker != "closed" || r.Logs.FilterMessage("API server is SUSPECT").Len() != 0 {
+			t.Errorf("breaker %s, state %s (%s), want closed and READY all the time", s.Breaker, s.State, s.Reason)
+		}
+	})
 }
 
 // transportFor reaches a fake API server without kuberelay.
@@ -232,5 +240,5 @@ func transportFor(t testing.TB, s *fakeapi.Server) *http.Transport {
 	if !roots.AppendCertsFromPEM(s.CAPEM) {
 		t.Fatal("no certificate in the CA's PEM")
 	}
-	return &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableCompression: true}
+	return &http.Transport{DialContext: testnet.Dialer(t), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableCompression: true}
 }

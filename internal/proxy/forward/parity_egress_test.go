@@ -1,11 +1,8 @@
-//go:build slow
-
 package forward_test
 
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -20,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // launch starts a daemon without waiting for its server to be READY.
@@ -31,7 +29,7 @@ func launch(t testing.TB, s *fakeapi.Server, edit ...func(*config.Configuration)
 		e(cfg)
 	}
 	d := testdaemon.NewDaemon(t, cfg)
-	if err := d.Start(t.Context()); err != nil {
+	if err := d.Start(testnet.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	return &testdaemon.Relay{T: t, Daemon: d, Servers: []*fakeapi.Server{s}, URL: "http://" + d.Addr("proxy").String()}
@@ -54,8 +52,7 @@ func TestParityTLSIsVerified(t *testing.T) {
 		"no CA in the kubeconfig": {fakeapi.GoodCertificate, withoutCA},
 		"another tls-server-name": {fakeapi.GoodCertificate, withName},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			s := testdaemon.Servers(t, 1)[0]
 			s.SetCertificate(c.certificate)
 			s.Handle("*", fakeapi.Upgrade("leaked"))
@@ -79,16 +76,18 @@ func TestParityTLSIsVerified(t *testing.T) {
 // good: an upgrade, which has a connection of its own, must notice.
 func TestParityCertificateTurnsBad(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartParity(t, func(cfg *config.Configuration) {
-		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = 50 * time.Millisecond
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.StartParity(t, func(cfg *config.Configuration) {
+			cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = 50 * time.Millisecond
+		})
+		r.Handle("GET "+testdaemon.PortForward, fakeapi.Upgrade("leaked"))
+		r.Servers[0].SetCertificate(fakeapi.OtherCA)
+		got := r.Ask(t, "GET "+testdaemon.PortForward+" HTTP/1.1\nHost: localhost"+testdaemon.WebSocket)
+		testdaemon.WantStatus(t, got, 503, "ServiceUnavailable")
+		if n := r.Received("GET " + testdaemon.PortForward); n != 0 {
+			t.Errorf("the server got %d upgrades", n)
+		}
 	})
-	r.Handle("GET "+testdaemon.PortForward, fakeapi.Upgrade("leaked"))
-	r.Servers[0].SetCertificate(fakeapi.OtherCA)
-	got := r.Ask(t, "GET "+testdaemon.PortForward+" HTTP/1.1\nHost: localhost"+testdaemon.WebSocket)
-	testdaemon.WantStatus(t, got, 503, "ServiceUnavailable")
-	if n := r.Received("GET " + testdaemon.PortForward); n != 0 {
-		t.Errorf("the server got %d upgrades", n)
-	}
 }
 
 // TestParityPlainServersGetNoCredential sends a kubeconfig's token to no
@@ -96,42 +95,45 @@ func TestParityCertificateTurnsBad(t *testing.T) {
 // credential pass.
 func TestParityPlainServersGetNoCredential(t *testing.T) {
 	t.Parallel()
-	s := fakeapi.New(t, fakeapi.Options{Plain: true})
-	r := testdaemon.Start(t, []*fakeapi.Server{s}, testdaemon.EditRest(impersonating),
-		testdaemon.EditRest(func(c *rest.Config) { c.TLSClientConfig = rest.TLSClientConfig{} }))
-	r.Handle("GET "+testdaemon.PortForward, fakeapi.Upgrade("hi"))
-	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
-	for mark, c := range map[string]struct {
-		request, want string
-		code          int
-	}{
-		"plain":   {"GET /api/v1/pods HTTP/1.1\nHost: localhost", "", 200},
-		"watch":   {"GET /api/v1/pods?watch=1 HTTP/1.1\nHost: localhost", "", 200},
-		"upgrade": {"GET " + testdaemon.PortForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket, "", 101},
-		"own":     {"GET /api/v1/pods HTTP/1.1\nHost: localhost\nAuthorization: Bearer mine", "Bearer mine", 200},
-	} {
-		if got := r.Ask(t, c.request+"\n"+testdaemon.MarkHeader+": "+mark); got.Code != c.code {
-			t.Errorf("%s: answer %d %q", mark, got.Code, got.Body)
-			continue
+	testnet.Test(t, func(t *testing.T) {
+		s := fakeapi.New(t, fakeapi.Options{Plain: true})
+		r := testdaemon.Start(t, []*fakeapi.Server{s}, testdaemon.EditRest(impersonating),
+			testdaemon.EditRest(func(c *rest.Config) { c.TLSClientConfig = rest.TLSClientConfig{} }))
+		r.Handle("GET "+testdaemon.PortForward, fakeapi.Upgrade("hi"))
+		r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
+		for mark, c := range map[string]struct {
+			request, want string
+			code          int
+		}{
+			"plain":   {"GET /api/v1/pods HTTP/1.1\nHost: localhost", "", 200},
+			"watch":   {"GET /api/v1/pods?watch=1 HTTP/1.1\nHost: localhost", "", 200},
+			"upgrade": {"GET " + testdaemon.PortForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket, "", 101},
+			"own":     {"GET /api/v1/pods HTTP/1.1\nHost: localhost\nAuthorization: Bearer mine", "Bearer mine", 200},
+		} {
+			if got := r.Ask(t, c.request+"\n"+testdaemon.MarkHeader+": "+mark); got.Code != c.code {
+				t.Errorf("%s: answer %d %q", mark, got.Code, got.Body)
+				continue
+			}
+			q := r.One(mark)
+			if got := q.Header.Get("Authorization"); got != c.want {
+				t.Errorf("%s: Authorization %q, want %q", mark, got, c.want)
+			}
+			if q.Header.Get("Impersonate-User") != "alice" {
+				t.Errorf("%s: headers %v, want the impersonation", mark, q.Header)
+			}
 		}
-		q := r.One(mark)
-		if got := q.Header.Get("Authorization"); got != c.want {
-			t.Errorf("%s: Authorization %q, want %q", mark, got, c.want)
+		for _, q := range s.Requests() {
+			if strings.Contains(q.Header.Get("Authorization"), testdaemon.Token) {
+				t.Errorf("%s %s carried the kubeconfig's token in clear text", q.Method, q.Target)
+			}
 		}
-		if q.Header.Get("Impersonate-User") != "alice" {
-			t.Errorf("%s: headers %v, want the impersonation", mark, q.Header)
-		}
-	}
-	for _, q := range s.Requests() {
-		if strings.Contains(q.Header.Get("Authorization"), testdaemon.Token) {
-			t.Errorf("%s %s carried the kubeconfig's token in clear text", q.Method, q.Target)
-		}
-	}
+	})
 }
 
 // connectProxy is an HTTP proxy that makes tunnels (RFC 9110, section 9.3.6).
 type connectProxy struct {
 	*httptest.Server
+	t       testing.TB
 	auth    string       // what each CONNECT has to present; "": nothing
 	tunnels atomic.Int64 // made so far
 	refused atomic.Int64
@@ -139,14 +141,14 @@ type connectProxy struct {
 }
 
 func newConnectProxy(t testing.TB, user *url.Userinfo) *connectProxy {
-	p := &connectProxy{}
+	p := &connectProxy{t: t}
 	if user != nil {
 		password, _ := user.Password()
 		r := http.Request{Header: http.Header{}}
 		r.SetBasicAuth(user.Username(), password)
 		p.auth = r.Header.Get("Authorization")
 	}
-	p.Server = httptest.NewServer(p)
+	p.Server = testnet.HTTPServer(t, p)
 	t.Cleanup(func() {
 		p.CloseClientConnections()
 		p.Close()
@@ -163,7 +165,7 @@ func (p *connectProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	p.wg.Add(1)
 	defer p.wg.Done()
-	up, err := (&net.Dialer{}).DialContext(r.Context(), "tcp", r.Host)
+	up, err := testnet.Dialer(p.t)(r.Context(), "tcp", r.Host)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
@@ -194,8 +196,7 @@ func TestParityProxyURL(t *testing.T) {
 	t.Parallel()
 	for name, user := range map[string]*url.Userinfo{"open": nil,
 		"with a password": url.UserPassword("me", "proxy-secret")} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			via := newConnectProxy(t, user)
 			u, err := url.Parse(via.URL)
 			if err != nil {

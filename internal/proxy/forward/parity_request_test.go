@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -16,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func impersonating(c *rest.Config) {
@@ -28,7 +27,7 @@ var ownUserAgent = "kuberelay/v0-test (" + runtime.GOOS + "/" + runtime.GOARCH +
 // what the client sent. The audit ID is looked at elsewhere.
 func TestParityRequestHeaders(t *testing.T) {
 	t.Parallel()
-	plain, alice := testdaemon.StartParity(t), testdaemon.StartParity(t, testdaemon.EditRest(impersonating))
+	plain, alice := func(*rest.Config) {}, impersonating
 	injected := "Bearer " + testdaemon.Token
 	// What arrives when the client sends nothing but a Host.
 	bare := http.Header{
@@ -37,10 +36,10 @@ func TestParityRequestHeaders(t *testing.T) {
 		"X-Forwarded-For": {"127.0.0.1"},
 	}
 	for i, c := range []struct {
-		name  string
-		relay *testdaemon.Relay
-		sent  string
-		want  http.Header // what differs from bare; nil values: absent
+		name       string
+		kubeconfig func(*rest.Config)
+		sent       string
+		want       http.Header // what differs from bare; nil values: absent
 	}{
 		{"nothing", plain, "", nil},
 		{"the client's bearer wins", plain, "Authorization: Bearer mine", http.Header{"Authorization": {"Bearer mine"}}},
@@ -92,15 +91,16 @@ func TestParityRequestHeaders(t *testing.T) {
 	} {
 		// The same over HTTP/1.1 and, for watches, over HTTP/2.
 		for _, path := range []string{"/api/v1/pods", "/api/v1/pods?watch=1"} {
-			t.Run(c.name+" "+path, func(t *testing.T) {
+			testnet.Run(t, c.name+" "+path, func(t *testing.T) {
+				r := testdaemon.StartParity(t, testdaemon.EditRest(c.kubeconfig))
 				mark := fmt.Sprint("header ", i, path)
-				got := c.relay.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+"\n"+c.sent)
+				got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+"\n"+c.sent)
 				if got.Code != 200 {
 					t.Fatalf("response %d %q", got.Code, got.Body)
 				}
-				q := c.relay.One(mark)
-				if q.Host != c.relay.Servers[0].Addr {
-					t.Errorf("Host %q, want the server's %q", q.Host, c.relay.Servers[0].Addr)
+				q := r.One(mark)
+				if q.Host != r.Servers[0].Addr {
+					t.Errorf("Host %q, want the server's %q", q.Host, r.Servers[0].Addr)
 				}
 				if q.Header.Get("Audit-Id") == "" {
 					t.Error("no Audit-Id")
@@ -149,43 +149,44 @@ func TestParityUnixSocket(t *testing.T) {
 // request's, after the filter, or drops it.
 func TestParityServerPath(t *testing.T) {
 	t.Parallel()
-	rancher := testdaemon.EditRest(func(c *rest.Config) { c.Host += "/k8s/clusters/c%2Fx/" })
-	dropped := testdaemon.StartParity(t, rancher)
-	appended := testdaemon.StartParity(t, rancher,
-		testdaemon.EditListener(func(l *config.Listener) { l.AppendServerPath = true }))
-	const exec = "/api/v1/namespaces/x/pods/p/exec"
-	for i, c := range []struct {
-		relay           *testdaemon.Relay
-		target, arrives string
-	}{
-		{dropped, "/api/v1/a%2Fb?c", "/api/v1/a%2Fb?c"},
-		{appended, "/api/v1/a%2Fb?c", "/k8s/clusters/c%2Fx/api/v1/a%2Fb?c"},
-		{appended, "/", "/k8s/clusters/c%2Fx/"},
-		{appended, "/api/v1/pods?watch=1", "/k8s/clusters/c%2Fx/api/v1/pods?watch=1"},
-	} {
-		mark := fmt.Sprint("path ", i)
-		if got := c.relay.Ask(t, "GET "+c.target+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark); got.Code != 200 {
-			t.Errorf("%s: %d %q", c.target, got.Code, got.Body)
-			continue
+	testnet.Test(t, func(t *testing.T) {
+		rancher := testdaemon.EditRest(func(c *rest.Config) { c.Host += "/k8s/clusters/c%2Fx/" })
+		dropped := testdaemon.StartParity(t, rancher)
+		appended := testdaemon.StartParity(t, rancher,
+			testdaemon.EditListener(func(l *config.Listener) { l.AppendServerPath = true }))
+		const exec = "/api/v1/namespaces/x/pods/p/exec"
+		for i, c := range []struct {
+			relay           *testdaemon.Relay
+			target, arrives string
+		}{
+			{dropped, "/api/v1/a%2Fb?c", "/api/v1/a%2Fb?c"},
+			{appended, "/api/v1/a%2Fb?c", "/k8s/clusters/c%2Fx/api/v1/a%2Fb?c"},
+			{appended, "/", "/k8s/clusters/c%2Fx/"},
+			{appended, "/api/v1/pods?watch=1", "/k8s/clusters/c%2Fx/api/v1/pods?watch=1"},
+		} {
+			mark := fmt.Sprint("path ", i)
+			if got := c.relay.Ask(t, "GET "+c.target+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark); got.Code != 200 {
+				t.Errorf("%s: %d %q", c.target, got.Code, got.Body)
+				continue
+			}
+			if q := c.relay.One(mark); q.Target != c.arrives {
+				t.Errorf("%s arrives as %s, want %s", c.target, q.Target, c.arrives)
+			}
 		}
-		if q := c.relay.One(mark); q.Target != c.arrives {
-			t.Errorf("%s arrives as %s, want %s", c.target, q.Target, c.arrives)
+		if got := appended.Ask(t, "POST "+exec+" HTTP/1.1\nHost: localhost"); got.Code != 403 {
+			t.Errorf("exec with an appended path: %d, want the filter to see the client's path and answer 403", got.Code)
 		}
-	}
-	if got := appended.Ask(t, "POST "+exec+" HTTP/1.1\nHost: localhost"); got.Code != 403 {
-		t.Errorf("exec with an appended path: %d, want the filter to see the client's path and answer 403", got.Code)
-	}
-	appended.Handle("GET /k8s/clusters/c%2Fx/api/v1/namespaces/x/pods/p/portforward", fakeapi.Upgrade("hi"))
-	got := appended.Ask(t, "GET /api/v1/namespaces/x/pods/p/portforward HTTP/1.1\nHost: localhost\nConnection: Upgrade\nUpgrade: SPDY/3.1")
-	if got.Code != 101 {
-		t.Errorf("an upgrade with an appended path: %d %q, want 101", got.Code, got.Body)
-	}
+		appended.Handle("GET /k8s/clusters/c%2Fx/api/v1/namespaces/x/pods/p/portforward", fakeapi.Upgrade("hi"))
+		got := appended.Ask(t, "GET /api/v1/namespaces/x/pods/p/portforward HTTP/1.1\nHost: localhost\nConnection: Upgrade\nUpgrade: SPDY/3.1")
+		if got.Code != 101 {
+			t.Errorf("an upgrade with an appended path: %d %q, want 101", got.Code, got.Body)
+		}
+	})
 }
 
 // TestParityRequestBodies streams bodies through, with and without a length.
 func TestParityRequestBodies(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartParity(t)
 	large := strings.Repeat("0123456789abcdef", 8<<10)
 	chunk := func(s string) string { return fmt.Sprintf("%x;ext=1\r\n%s\r\n", len(s), s) }
 	for i, c := range []struct {
@@ -208,7 +209,8 @@ func TestParityRequestBodies(t *testing.T) {
 		{"128 KiB with a length", "PUT /api", fmt.Sprint("Content-Length: ", len(large)), large, large},
 		{"128 KiB in chunks", "PATCH /api", "Transfer-Encoding: chunked", chunk(large) + "0\r\n\r\n", large},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		testnet.Run(t, c.name, func(t *testing.T) {
+			r := testdaemon.StartParity(t)
 			mark := fmt.Sprint("body ", i)
 			w := r.Dial(t)
 			w.Send(testdaemon.Lines(c.start+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+"\n"+c.header) + c.body)
@@ -230,32 +232,34 @@ func TestParityRequestBodies(t *testing.T) {
 // kuberelay sends 100 Continue itself, before it reads the body.
 func TestParityContinue(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartParity(t)
-	for _, size := range []int{5, 100_000} {
-		mark := fmt.Sprint("continue ", size)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.StartParity(t)
+		for _, size := range []int{5, 100_000} {
+			mark := fmt.Sprint("continue ", size)
+			w := r.Dial(t)
+			w.Send(testdaemon.Lines(fmt.Sprintf("PUT /api HTTP/1.1\nHost: localhost\n%s: %s\nExpect: 100-continue\nContent-Length: %d", testdaemon.MarkHeader, mark, size)))
+			interim, err := w.In.ReadString('\n')
+			if err != nil || interim != "HTTP/1.1 100 Continue\r\n" {
+				t.Fatalf("%q %v, want 100 before the body is sent", interim, err)
+			}
+			if _, err := w.In.Discard(2); err != nil {
+				t.Fatal(err)
+			}
+			w.Send(strings.Repeat("x", size))
+			if got := w.Receive("PUT"); got.Code != 200 {
+				t.Errorf("response %d %q", got.Code, got.Body)
+			}
+			if q := r.One(mark); q.BodyBytes != int64(size) || q.Header.Get("Expect") != "" {
+				t.Errorf("%d bytes arrived with %v, want %d and no Expect", q.BodyBytes, q.Header, size)
+			}
+		}
+		// A refused request does not ask for its body.
 		w := r.Dial(t)
-		w.Send(testdaemon.Lines(fmt.Sprintf("PUT /api HTTP/1.1\nHost: localhost\n%s: %s\nExpect: 100-continue\nContent-Length: %d", testdaemon.MarkHeader, mark, size)))
-		interim, err := w.In.ReadString('\n')
-		if err != nil || interim != "HTTP/1.1 100 Continue\r\n" {
-			t.Fatalf("%q %v, want 100 before the body is sent", interim, err)
+		w.Send(testdaemon.Lines("PUT /api HTTP/1.1\nHost: evil.example\nExpect: 100-continue\nContent-Length: 5"))
+		if got := w.Receive("PUT"); got.Code != 403 || len(got.Interim) != 0 {
+			t.Errorf("a refused request: %d after %d interim answers, want 403 at once", got.Code, len(got.Interim))
 		}
-		if _, err := w.In.Discard(2); err != nil {
-			t.Fatal(err)
-		}
-		w.Send(strings.Repeat("x", size))
-		if got := w.Receive("PUT"); got.Code != 200 {
-			t.Errorf("response %d %q", got.Code, got.Body)
-		}
-		if q := r.One(mark); q.BodyBytes != int64(size) || q.Header.Get("Expect") != "" {
-			t.Errorf("%d bytes arrived with %v, want %d and no Expect", q.BodyBytes, q.Header, size)
-		}
-	}
-	// A refused request does not ask for its body.
-	w := r.Dial(t)
-	w.Send(testdaemon.Lines("PUT /api HTTP/1.1\nHost: evil.example\nExpect: 100-continue\nContent-Length: 5"))
-	if got := w.Receive("PUT"); got.Code != 403 || len(got.Interim) != 0 {
-		t.Errorf("a refused request: %d after %d interim answers, want 403 at once", got.Code, len(got.Interim))
-	}
+	})
 }
 
 // The API server must not mistake a truncated or malformed body for a complete one.
@@ -268,8 +272,7 @@ func TestParityBrokenBodies(t *testing.T) {
 		"no last chunk":               {"Transfer-Encoding: chunked", "5\r\nhello\r\n"},
 		"a chunk's size is no number": {"Transfer-Encoding: chunked", "5\r\nhello\r\nxyz\r\n\r\n"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			r := testdaemon.StartParity(t)
 			w := r.Dial(t)
 			w.Send(testdaemon.Lines("POST /api HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": broken\n"+c.header) + c.body)
@@ -294,25 +297,27 @@ func TestParityBrokenBodies(t *testing.T) {
 // All attempts of a request have the same Audit-ID, which is the client's if it sent one.
 func TestParityAuditID(t *testing.T) {
 	t.Parallel()
-	for name, fault := range map[string]http.Handler{
-		"reset": fakeapi.RST(), "shutting down": fakeapi.ShuttingDown429(), "overloaded": fakeapi.Text(503, "overloaded"),
-	} {
-		for _, own := range []string{"", "3f7f6a4e-client"} {
-			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
-			bound := r.Bound()
-			r.Servers[bound].Handle("GET /api/v1/nodes/x", fault)
-			r.Servers[1-bound].Handle("GET /api/v1/nodes/x", fakeapi.Text(200, "fine"))
-			if got := r.Ask(t, "GET /api/v1/nodes/x HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": x\nAudit-Id: "+own); got.Code != 200 {
-				t.Fatalf("%s: answer %d %q", name, got.Code, got.Body)
-			}
-			all := r.Seen("x")
-			if len(all) < 2 {
-				t.Fatalf("%s: %d attempts, want several", name, len(all))
-			}
-			a, b := all[0].Header.Values("Audit-Id"), all[len(all)-1].Header.Values("Audit-Id")
-			if len(a) != 1 || len(b) != 1 || a[0] != b[0] || a[0] == "" || own != "" && a[0] != own {
-				t.Errorf("%s: the attempts carry %q and %q, want one ID", name, a, b)
+	testnet.Test(t, func(t *testing.T) {
+		for name, fault := range map[string]http.Handler{
+			"reset": fakeapi.RST(), "shutting down": fakeapi.ShuttingDown429(), "overloaded": fakeapi.Text(503, "overloaded"),
+		} {
+			for _, own := range []string{"", "3f7f6a4e-client"} {
+				r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+				bound := r.Bound()
+				r.Servers[bound].Handle("GET /api/v1/nodes/x", fault)
+				r.Servers[1-bound].Handle("GET /api/v1/nodes/x", fakeapi.Text(200, "fine"))
+				if got := r.Ask(t, "GET /api/v1/nodes/x HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": x\nAudit-Id: "+own); got.Code != 200 {
+					t.Fatalf("%s: answer %d %q", name, got.Code, got.Body)
+				}
+				all := r.Seen("x")
+				if len(all) < 2 {
+					t.Fatalf("%s: %d attempts, want several", name, len(all))
+				}
+				a, b := all[0].Header.Values("Audit-Id"), all[len(all)-1].Header.Values("Audit-Id")
+				if len(a) != 1 || len(b) != 1 || a[0] != b[0] || a[0] == "" || own != "" && a[0] != own {
+					t.Errorf("%s: the attempts carry %q and %q, want one ID", name, a, b)
+				}
 			}
 		}
-	}
+	})
 }

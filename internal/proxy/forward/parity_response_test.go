@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -14,16 +12,13 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // TestParityResponses passes every status with its headers and body, and
 // takes out only what belongs to one connection.
 func TestParityResponses(t *testing.T) {
 	t.Parallel()
-	overBothProtocols(t, 1, testParityResponses)
-}
-
-func testParityResponses(t *testing.T, r *testdaemon.Relay) {
 	const date = "Tue, 01 Jan 2030 00:00:00 GMT"
 	var zipped bytes.Buffer
 	z := gzip.NewWriter(&zipped)
@@ -91,7 +86,7 @@ func testParityResponses(t *testing.T, r *testdaemon.Relay) {
 			http.Header{"Content-Encoding": {"gzip"}, "Content-Type": {"a/b"},
 				"Content-Length": {fmt.Sprint(zipped.Len())}}, zipped.String()},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		overBothProtocols(t, c.name, 1, func(t *testing.T, r *testdaemon.Relay) {
 			path := fmt.Sprint("/api/v1/response", i)
 			headers, body, _ := strings.Cut(c.raw, "\n\n")
 			r.Handle(path, testdaemon.Verbatim("HTTP/1.1 "+testdaemon.Lines(headers+"\nDate: "+date)+body))
@@ -118,28 +113,30 @@ func testParityResponses(t *testing.T, r *testdaemon.Relay) {
 
 func TestParityInterimResponses(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartParity(t)
-	r.Handle("GET /api/v1/hints", fakeapi.Informational(103, fakeapi.Text(200, "final"), "Link", "</a>; rel=preload",
-		"X-Early", "1"))
-	for _, path := range []string{"/api/v1/hints", "/api/v1/hints?watch=1"} {
-		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost")
-		if len(got.Interim) != 1 || got.Interim[0].StatusCode != 103 ||
-			got.Interim[0].Header.Get("Link") != "</a>; rel=preload" {
-			t.Errorf("%s: interim answers %+v, want the 103", path, got.Interim)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.StartParity(t)
+		r.Handle("GET /api/v1/hints", fakeapi.Informational(103, fakeapi.Text(200, "final"), "Link", "</a>; rel=preload",
+			"X-Early", "1"))
+		for _, path := range []string{"/api/v1/hints", "/api/v1/hints?watch=1"} {
+			got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost")
+			if len(got.Interim) != 1 || got.Interim[0].StatusCode != 103 ||
+				got.Interim[0].Header.Get("Link") != "</a>; rel=preload" {
+				t.Errorf("%s: interim answers %+v, want the 103", path, got.Interim)
+			}
+			if got.Code != 200 || got.Body != "final" || got.Header.Get("X-Early") != "" {
+				t.Errorf("%s: answer %d %v %q, want no early header in it", path, got.Code, got.Header, got.Body)
+			}
 		}
-		if got.Code != 200 || got.Body != "final" || got.Header.Get("X-Early") != "" {
-			t.Errorf("%s: answer %d %v %q, want no early header in it", path, got.Code, got.Header, got.Body)
+		// HTTP/1.0 has none (RFC 9110, section 15.2).
+		if got := r.Ask(t, "GET /api/v1/hints HTTP/1.0\nHost: localhost"); len(got.Interim) != 0 || got.Body != "final" {
+			t.Errorf("HTTP/1.0: %d interim answers, body %q", len(got.Interim), got.Body)
 		}
-	}
-	// HTTP/1.0 has none (RFC 9110, section 15.2).
-	if got := r.Ask(t, "GET /api/v1/hints HTTP/1.0\nHost: localhost"); len(got.Interim) != 0 || got.Body != "final" {
-		t.Errorf("HTTP/1.0: %d interim answers, body %q", len(got.Interim), got.Body)
-	}
+	})
 }
 
 func TestParityTrailers(t *testing.T) {
 	t.Parallel()
-	overBothProtocols(t, 1, testParityTrailers)
+	overBothProtocols(t, "", 1, testParityTrailers)
 }
 
 func testParityTrailers(t *testing.T, r *testdaemon.Relay) {
@@ -173,21 +170,23 @@ func testParityTrailers(t *testing.T, r *testdaemon.Relay) {
 // TestParityHTTP10 gives an old client a response without chunks, and closes.
 func TestParityHTTP10(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartParity(t)
-	r.Handle("GET /api/v1/chunked", fakeapi.Huge(100_000))
-	w := r.Dial(t)
-	w.Send(testdaemon.Lines("GET /api/v1/chunked HTTP/1.0\nHost: localhost"))
-	got := w.Receive("GET")
-	if got.Code != 200 || len(got.Body) != 100_000 || strings.Contains(got.Head(), "chunked") {
-		t.Errorf("%d bytes with\n%s", len(got.Body), got.Head())
-	}
-	w.Ended()
-	w = r.Dial(t)
-	w.Send(testdaemon.Lines("GET /version HTTP/1.0\nHost: localhost\nConnection: keep-alive"))
-	if got := w.Receive("GET"); got.Code != 200 || got.Header.Get("Connection") != "keep-alive" {
-		t.Errorf("keep-alive: %d\n%s", got.Code, got.Head())
-	}
-	w.Serves()
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.StartParity(t)
+		r.Handle("GET /api/v1/chunked", fakeapi.Huge(100_000))
+		w := r.Dial(t)
+		w.Send(testdaemon.Lines("GET /api/v1/chunked HTTP/1.0\nHost: localhost"))
+		got := w.Receive("GET")
+		if got.Code != 200 || len(got.Body) != 100_000 || strings.Contains(got.Head(), "chunked") {
+			t.Errorf("%d bytes with\n%s", len(got.Body), got.Head())
+		}
+		w.Ended()
+		w = r.Dial(t)
+		w.Send(testdaemon.Lines("GET /version HTTP/1.0\nHost: localhost\nConnection: keep-alive"))
+		if got := w.Receive("GET"); got.Code != 200 || got.Header.Get("Connection") != "keep-alive" {
+			t.Errorf("keep-alive: %d\n%s", got.Code, got.Head())
+		}
+		w.Serves()
+	})
 }
 
 // A malformed response must never look valid to the client.
@@ -201,8 +200,7 @@ func TestParityMalformedResponses(t *testing.T) {
 		"101 that nobody wanted": "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n",
 		"nothing":                "",
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			r := testdaemon.Start(t, withoutHTTP2(t, 1))
 			r.Handle("POST /api/v1/pods", testdaemon.Verbatim(raw))
 			got := r.Ask(t, "POST /api/v1/pods HTTP/1.1\nHost: localhost\nContent-Length: 0")

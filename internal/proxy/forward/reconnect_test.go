@@ -1,10 +1,7 @@
-//go:build slow
-
 package forward_test
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -12,10 +9,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // withoutHTTP2 returns n servers that speak only HTTP/1.1, so that all requests use the pool.
-func withoutHTTP2(t *testing.T, n int) (servers []*fakeapi.Server) {
+func withoutHTTP2(t testing.TB, n int) (servers []*fakeapi.Server) {
 	ca := fakeapi.NewCA(t)
 	for range n {
 		servers = append(servers, fakeapi.New(t, fakeapi.Options{CA: ca, HTTP1Only: true}))
@@ -64,8 +62,7 @@ func TestAReadOnADeadConnectionIsSentOverANewOne(t *testing.T) {
 		"discovery":               {"/apis", 200},
 		"a log":                   {"/api/v1/namespaces/default/pods/a/log", 200},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			readOnDeadConnections(t, 1, c.path, c.code)
 		})
 	}
@@ -74,7 +71,9 @@ func TestAReadOnADeadConnectionIsSentOverANewOne(t *testing.T) {
 // A client's reads are repeated one after the other, and all within the 65 s of their timeout. So this test does not
 // share the process with the parallel ones.
 func TestMoreReadsThanTheHedgeBudgetLeaveDeadConnections(t *testing.T) {
-	readOnDeadConnections(t, 30, testdaemon.HedgedPath, http.StatusOK)
+	testnet.Test(t, func(t *testing.T) {
+		readOnDeadConnections(t, 30, testdaemon.HedgedPath, http.StatusOK)
+	})
 }
 
 // readOnDeadConnections sends n reads at once, each of which meets a dead connection, and expects the server's code.
@@ -109,13 +108,15 @@ func readOnDeadConnections(t *testing.T, n int, path string, code int) {
 // TestALongListOnADeadConnectionWaitsForTheProbes has the connection of the probes die too.
 func TestALongListOnADeadConnectionWaitsForTheProbes(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging, testdaemon.NoticeHungServers)
-	hangOpenConnections(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
-	// One probe hangs and the next one passes. That repeats, because a busy machine may fail both.
-	r.Servers[0].Handle("/readyz", slices.Repeat([]http.Handler{fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok")}, 20)...)
-	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || r.Received("/api/v1/pods") != 2 {
-		t.Errorf("got %+v after %d attempts, want 200 after 2", got, r.Received("/api/v1/pods"))
-	}
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging)
+		hangOpenConnections(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
+		// One probe hangs and the next one passes.
+		r.Servers[0].Handle("/readyz", fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok"))
+		if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || r.Received("/api/v1/pods") != 2 {
+			t.Errorf("got %+v after %d attempts, want 200 after 2", got, r.Received("/api/v1/pods"))
+		}
+	})
 }
 
 func TestASlowServerIsNotAskedTwice(t *testing.T) {
@@ -129,8 +130,7 @@ func TestASlowServerIsNotAskedTwice(t *testing.T) {
 		"a profile":                        {"/debug/pprof/profile", false},
 		"an object, after one wrong guess": {testdaemon.HedgedPath, true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging)
 			read := func() {
 				r.Do("GET", "/api/v1/nodes", "") // leaves a used connection
@@ -176,8 +176,7 @@ func TestAReadWhoseServerDiesAfterTheHeadersGoesToAnother(t *testing.T) {
 		"a part of a chunked one": headers("", `{"items":[`),
 		"a part of a short body":  headers("100", "{"),
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			r.Handle("/api/v1/pods", fakeapi.Text(http.StatusOK, "whole"))
 			r.Servers[r.Bound()].Handle("/api/v1/pods", dying)

@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -11,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func TestAStartingServersRefusalIsNotReportedAsMissingRoles(t *testing.T) {
@@ -39,8 +38,7 @@ func TestAStartingServersRefusalIsNotReportedAsMissingRoles(t *testing.T) {
 		{"it never finishes its response", stalls, ok, ok, time.Minute, 403, "apply its roles"},
 		{"it has lost etcd", ok, failing("etcd"), ok, time.Minute, 403, "apply its roles"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, c.name, func(t *testing.T) {
 			r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 				cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = c.hold
 			})

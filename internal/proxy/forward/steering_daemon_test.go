@@ -1,5 +1,3 @@
-//go:build slow
-
 package forward_test
 
 import (
@@ -12,93 +10,100 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func TestTheOperatorSeesAFailingServer(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
-	bound := r.Bound()
-	r.Servers[bound].Handle(testdaemon.Secrets, noKey)
-	r.Servers[1-bound].Handle(testdaemon.Secrets, fakeapi.Text(http.StatusOK, "{}"))
-	for range 6 {
-		if got := r.Do("GET", testdaemon.Secrets, ""); got.Code != http.StatusOK {
-			t.Fatalf("got %+v", got)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+		bound := r.Bound()
+		r.Servers[bound].Handle(testdaemon.Secrets, noKey)
+		r.Servers[1-bound].Handle(testdaemon.Secrets, fakeapi.Text(http.StatusOK, "{}"))
+		for range 6 {
+			if got := r.Do("GET", testdaemon.Secrets, ""); got.Code != http.StatusOK {
+				t.Fatalf("got %+v", got)
+			}
 		}
-	}
-	s := r.State(bound)
-	if f := s.Failing; s.State != "READY" || f == nil || f.Code != 500 || f.Kind != "list secrets" {
-		t.Errorf("the server is %s, with the mark %+v", s.State, f)
-	}
-	upstream := `upstream="` + s.ID + `"}`
-	r.AwaitMetric(`kuberelay_upstream_failing{cluster="test",`+upstream, "1")
-	r.AwaitMetric(`kuberelay_client_moves_total{cluster="test",`+upstream, "1")
-	r.AwaitMetric(`kuberelay_breaker_transitions_total{cluster="test",state="open",`+upstream, "1")
-	r.AwaitMetric(`kuberelay_retries_total{cluster="test",reason="server_error"}`, "5")
-	for _, message := range []string{"client moves", "fails requests"} {
-		r.Await("one line with the error: "+message, func() bool {
-			lines := r.Logs.FilterMessageSnippet(message).All()
-			return len(lines) == 1 && strings.Contains(lines[0].ContextMap()["error"].(string), "no matching key")
-		})
-	}
+		s := r.State(bound)
+		if f := s.Failing; s.State != "READY" || f == nil || f.Code != 500 || f.Kind != "list secrets" {
+			t.Errorf("the server is %s, with the mark %+v", s.State, f)
+		}
+		upstream := `upstream="` + s.ID + `"}`
+		r.AwaitMetric(`kuberelay_upstream_failing{cluster="test",`+upstream, "1")
+		r.AwaitMetric(`kuberelay_client_moves_total{cluster="test",`+upstream, "1")
+		r.AwaitMetric(`kuberelay_breaker_transitions_total{cluster="test",state="open",`+upstream, "1")
+		r.AwaitMetric(`kuberelay_retries_total{cluster="test",reason="server_error"}`, "5")
+		for _, message := range []string{"client moves", "fails requests"} {
+			r.Await("one line with the error: "+message, func() bool {
+				lines := r.Logs.FilterMessageSnippet(message).All()
+				return len(lines) == 1 && strings.Contains(lines[0].ContextMap()["error"].(string), "no matching key")
+			})
+		}
+	})
 }
 
 func TestAnExecThatFailsAfterIts101Steers(t *testing.T) {
 	t.Parallel()
-	frame := func(channel, payload string) string { return "\x82" + string(rune(1+len(payload))) + channel + payload }
-	status := func(text string) string {
-		return `{"metadata":{},"status":"Failure","message":"Internal error occurred: ` + text + `"}`
-	}
-	unreachable, noCommand := frame("\x03", status("error sending request: refused")), frame("\x03", status("error executing command in container"))
-	success := frame("\x03", `{"metadata":{},"status":"Success"}`)
-	for _, c := range []struct {
-		first, other  string
-		steers, moves bool
-	}{
-		{unreachable, success, true, true},
-		{frame("\x03", status("unable to upgrade connection: Unauthorized")), success, true, true},
-		{frame("\x03", status("unable to upgrade connection: Forbidden (user=a)")), success, true, true},
-		{unreachable, noCommand, true, false},
-		{unreachable, strings.Repeat(frame("\x01", "output"), 1000) + noCommand, true, false},
-		{noCommand, success, false, false},
-		{frame("\x03", status("unable to upgrade connection: container not found")), success, false, false},
-		{frame("\x01", status("error sending request: refused")), success, false, false},
-		{frame("\x01", "\x03{ error sending request"), success, false, false},
-	} {
-		r := testdaemon.Start(t, testdaemon.Servers(t, 2),
-			testdaemon.EditListener(func(l *config.Listener) { l.Filter.RejectPaths = nil }))
-		bound := r.Bound()
-		r.Servers[bound].Handle(testdaemon.PodExec, fakeapi.Upgrade(c.first))
-		r.Servers[1-bound].Handle(testdaemon.PodExec, fakeapi.Upgrade(c.other))
-		for _, want := range []string{c.first, map[bool]string{true: c.other, false: c.first}[c.steers]} {
-			w := r.Dial(t)
-			w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
-			if got := w.Receive("GET"); got.Code != http.StatusSwitchingProtocols {
-				t.Fatalf("got %d %s", got.Code, got.Body)
+	testnet.Test(t, func(t *testing.T) {
+		frame := func(channel, payload string) string { return "\x82" + string(rune(1+len(payload))) + channel + payload }
+		status := func(text string) string {
+			return `{"metadata":{},"status":"Failure","message":"Internal error occurred: ` + text + `"}`
+		}
+		unreachable, noCommand := frame("\x03", status("error sending request: refused")), frame("\x03", status("error executing command in container"))
+		success := frame("\x03", `{"metadata":{},"status":"Success"}`)
+		for _, c := range []struct {
+			first, other  string
+			steers, moves bool
+		}{
+			{unreachable, success, true, true},
+			{frame("\x03", status("unable to upgrade connection: Unauthorized")), success, true, true},
+			{frame("\x03", status("unable to upgrade connection: Forbidden (user=a)")), success, true, true},
+			{unreachable, noCommand, true, false},
+			{unreachable, strings.Repeat(frame("\x01", "output"), 1000) + noCommand, true, false},
+			{noCommand, success, false, false},
+			{frame("\x03", status("unable to upgrade connection: container not found")), success, false, false},
+			{frame("\x01", status("error sending request: refused")), success, false, false},
+			{frame("\x01", "\x03{ error sending request"), success, false, false},
+		} {
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2),
+				testdaemon.EditListener(func(l *config.Listener) { l.Filter.RejectPaths = nil }))
+			bound := r.Bound()
+			r.Servers[bound].Handle(testdaemon.PodExec, fakeapi.Upgrade(c.first))
+			r.Servers[1-bound].Handle(testdaemon.PodExec, fakeapi.Upgrade(c.other))
+			for _, want := range []string{c.first, map[bool]string{true: c.other, false: c.first}[c.steers]} {
+				w := r.Dial(t)
+				w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
+				if got := w.Receive("GET"); got.Code != http.StatusSwitchingProtocols {
+					t.Fatalf("got %d %s", got.Code, got.Body)
+				}
+				w.Expect(want)
+				w.Conn.Close()
+				r.Await("the tunnel's end", func() bool { return r.Daemon.Status().InFlight.Upgrades == 0 })
 			}
-			w.Expect(want)
-			w.Conn.Close()
-			r.Await("the tunnel's end", func() bool { return r.Daemon.Status().InFlight.Upgrades == 0 })
+			if moved := r.Bound() != bound; moved != c.moves {
+				t.Errorf("after %q and %.200q, the client has moved: %t", c.first, c.other, moved)
+			}
 		}
-		if moved := r.Bound() != bound; moved != c.moves {
-			t.Errorf("after %q and %.200q, the client has moved: %t", c.first, c.other, moved)
-		}
-	}
+	})
 }
 
 func TestRescuedWatchesAreSharedAndResumed(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
-	a, bound := testdaemon.NewAudience(r), r.Bound()
-	r.Servers[bound].Handle("GET "+testdaemon.Pods, noKey)
-	for range 3 {
-		if resp := a.Join(); resp.StatusCode != http.StatusOK {
-			t.Fatalf("got %d", resp.StatusCode)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+		a, bound := testdaemon.NewAudience(r), r.Bound()
+		r.Servers[bound].Handle("GET "+testdaemon.Pods, noKey)
+		for range 3 {
+			if resp := a.Join(); resp.StatusCode != http.StatusOK {
+				t.Fatalf("got %d", resp.StatusCode)
+			}
 		}
-	}
-	r.Servers[bound].Await("GET "+testdaemon.Pods, 1)
-	a.WantEvent(a.History.Happen("ADDED", "a"))
-	r.Servers[1-bound].CutConnections()
-	a.WantEvent(a.History.Happen("ADDED", "b"))
+		r.Servers[bound].Await("GET "+testdaemon.Pods, 1)
+		a.WantEvent(a.History.Happen("ADDED", "a"))
+		r.Servers[1-bound].CutConnections()
+		a.WantEvent(a.History.Happen("ADDED", "b"))
+	})
 }
 
 func TestErrorsBehindAHostAreNotCompared(t *testing.T) {
@@ -132,8 +137,7 @@ func TestRetryWritesRepeatsAWriteWhoseWebhookWasNotCalled(t *testing.T) {
 		"a webhook's own words": {false, 3, named, denial, created, 500, 1},
 		"a conversion webhook":  {false, 3, named, internalError("conversion webhook for Widget failed"), created, 500, 1},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			r := testdaemon.Start(t, testdaemon.Servers(t, 3), func(cfg *config.Configuration) {
 				cfg.Listeners[0].RetryWrites, cfg.Clusters[0].Balancer.Retry.MaxAttempts = new(!c.off), c.maxAttempts
 			})

@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -12,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -26,7 +25,7 @@ func (w flushHook) Flush() { w.onFlush() }
 // A drain between two events cancels the attempt, so the rest of an event that has begun to arrive never will.
 func TestADrainedWatchDoesNotBeginALongEvent(t *testing.T) {
 	for _, resumes := range []bool{true, false} {
-		t.Run(fmt.Sprint("resume ", resumes), func(t *testing.T) {
+		testnet.Run(t, fmt.Sprint("resume ", resumes), func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 1)
 			s.Cluster.Resume = func() bool { return resumes }
 			watch := func(w http.ResponseWriter, path string) {

@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (

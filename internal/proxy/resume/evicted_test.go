@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -17,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -119,7 +118,7 @@ const fromVersionOne = testdaemon.AllPods + "?watch=true&resourceVersion=1"
 
 func TestAnEvictedWatchIsResumedWhenItsClientReadsAgain(t *testing.T) {
 	for name, size := range map[string]int{"between events": 2 << 10, "within an event": 20 << 10} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			s, first := testdaemon.NewStreams(t, 1), newOpenStream(podEvents("MODIFIED", 1, 2, size))
 			s.Servers[0].Handle(testdaemon.PodWatches, first, continuing(60, size))
 			body := stall(s, fromVersionOne)
@@ -145,7 +144,7 @@ func TestAnEvictedWatchThatCannotBeResumedEndsWithAnError(t *testing.T) {
 		"its version is too old":      {uri: fromVersionOne, after: 1, lastEvent: `"code":410`},
 		"etcd was restored":           {uri: fromVersionOne, after: 5000, lastEvent: "5001"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			event := podEvents("ADDED", tc.after, tc.after+1, 10)
 			s, first := testdaemon.NewStreams(t, 1), newOpenStream(event)
 			s.Servers[0].Handle(testdaemon.PodWatches, first, testdaemon.AnswerWith(http.StatusOK, expired))
@@ -168,7 +167,7 @@ func TestAResumableWatchIsEvictedBeforeInitialEvents(t *testing.T) {
 	}{
 		"plain": {stream.ShareOff, false}, "compressed": {stream.ShareOff, true}, "compressed and shareable": {stream.ShareOn, true},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 1)
 			s.Cluster.Share = func() stream.Sharing { return tc.sharing }
 			initial, live := newOpenStream(podEvents("ADDED", 1, 2, 10)), newOpenStream(podEvents("MODIFIED", 1, 2, 10))
@@ -185,15 +184,17 @@ func TestAResumableWatchIsEvictedBeforeInitialEvents(t *testing.T) {
 }
 
 func TestAnEvictedLogIsResumedWhenItsClientReadsAgain(t *testing.T) {
-	const path = "/api/v1/namespaces/a/pods/p/log"
-	var lines []string
-	for i := range 100 {
-		lines = append(lines, fmt.Sprintf("%s %2000d\n", time.Unix(int64(1e9+i), 0).UTC().Format("2006-01-02T15:04:05.000000000Z"), i))
-	}
-	s, first, all := testdaemon.NewStreams(t, 1), newOpenStream(lines[0]+lines[1]), strings.Join(lines, "")
-	s.Servers[0].Handle("GET "+path, first, newOpenStream(all))
-	body := stall(s, path+"?follow=true&timestamps=true")
-	first.overflow(t, 64<<10, strings.Join(lines[2:], ""))
-	s.Read(body, all)
-	s.WantResumes("unread resumed")
+	testnet.Test(t, func(t *testing.T) {
+		const path = "/api/v1/namespaces/a/pods/p/log"
+		var lines []string
+		for i := range 100 {
+			lines = append(lines, fmt.Sprintf("%s %2000d\n", time.Unix(int64(1e9+i), 0).UTC().Format("2006-01-02T15:04:05.000000000Z"), i))
+		}
+		s, first, all := testdaemon.NewStreams(t, 1), newOpenStream(lines[0]+lines[1]), strings.Join(lines, "")
+		s.Servers[0].Handle("GET "+path, first, newOpenStream(all))
+		body := stall(s, path+"?follow=true&timestamps=true")
+		first.overflow(t, 64<<10, strings.Join(lines[2:], ""))
+		s.Read(body, all)
+		s.WantResumes("unread resumed")
+	})
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -19,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/resume"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -39,8 +38,7 @@ func TestAWatchOutlivesItsAPIServer(t *testing.T) {
 			s.Registry.End(s.T.Context(), flight.AtUpstream(s.Cluster, s.Servers[server].Addr), flight.Drain(&flight.EndedError{Reason: flight.CloseDrain, Moves: true}))
 		}, "drained resumed"},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, tc.name, func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 3)
 			s.History.Happen("ADDED", "before")
 			events := s.Watch("&resourceVersion=101&timeoutSeconds=600")
@@ -63,24 +61,24 @@ func TestAWatchOutlivesItsAPIServer(t *testing.T) {
 
 func TestAWatchWithoutAVersionOutlivesItsAPIServer(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 2)
-	one, two := s.History.Happen("ADDED", "one"), s.History.Happen("ADDED", "two")
-	events := s.Watch("")
-	s.Next(events, two) // an initial state has no order
-	s.Next(events, one)
-	s.Servers[s.History.Serving()].Down()
-	s.Next(events, s.History.Happen("DELETED", "one"))
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 2)
+		one, two := s.History.Happen("ADDED", "one"), s.History.Happen("ADDED", "two")
+		events := s.Watch("")
+		s.Next(events, two) // an initial state has no order
+		s.Next(events, one)
+		s.Servers[s.History.Serving()].Down()
+		s.Next(events, s.History.Happen("DELETED", "one"))
+	})
 }
 
 // An initial state has no order: nobody knows what of it the client lacks.
 func TestAWatchThatCannotBeResumedEndsAtOnce(t *testing.T) {
-	// The pause before a resume would delay every one of them; a busy machine, only some.
-	for range 5 {
-		if timeToEndOfInitialState(t) < resume.MinResumeInterval {
-			return
+	testnet.Test(t, func(t *testing.T) {
+		if took := timeToEndOfInitialState(t); took >= resume.MinResumeInterval {
+			t.Errorf("the watch ended after %v, want less than the pause before a resume, %v", took, resume.MinResumeInterval)
 		}
-	}
-	t.Errorf("no watch ended within %v", resume.MinResumeInterval)
+	})
 }
 
 func timeToEndOfInitialState(t *testing.T) time.Duration {
@@ -108,36 +106,40 @@ func timeToEndOfInitialState(t *testing.T) time.Duration {
 // What the API servers have forgotten, the client must read of them.
 func TestAWatchEndsWithTheErrorOfTheAPIServers(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 3)
-	events := s.Watch("&resourceVersion=100")
-	s.Next(events, s.History.Happen("ADDED", "a"))
-	for _, server := range s.Servers {
-		server.Down()
-	}
-	s.History.Happen("ADDED", "b")
-	s.History.Compact()
-	for _, server := range s.Servers {
-		server.Up()
-	}
-	s.Next(events, fakeapi.PodEvent{Type: "ERROR"})
-	if _, err := fakeapi.ReadPodEvent(events); err != io.EOF {
-		t.Errorf("%v, want a clean end", err)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 3)
+		events := s.Watch("&resourceVersion=100")
+		s.Next(events, s.History.Happen("ADDED", "a"))
+		for _, server := range s.Servers {
+			server.Down()
+		}
+		s.History.Happen("ADDED", "b")
+		s.History.Compact()
+		for _, server := range s.Servers {
+			server.Up()
+		}
+		s.Next(events, fakeapi.PodEvent{Type: "ERROR"})
+		if _, err := fakeapi.ReadPodEvent(events); err != io.EOF {
+			t.Errorf("%v, want a clean end", err)
+		}
+	})
 }
 
 func TestAWatchWaitsForAnAPIServer(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 2)
-	searching := noUpstream(s)
-	events := s.Watch("&resourceVersion=100")
-	s.Next(events, s.History.Happen("ADDED", "a"))
-	for _, server := range s.Servers {
-		server.Down()
-	}
-	missed := s.History.Happen("MODIFIED", "a")
-	<-searching
-	s.Servers[0].Up()
-	s.Next(events, missed)
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 2)
+		searching := noUpstream(s)
+		events := s.Watch("&resourceVersion=100")
+		s.Next(events, s.History.Happen("ADDED", "a"))
+		for _, server := range s.Servers {
+			server.Down()
+		}
+		missed := s.History.Happen("MODIFIED", "a")
+		<-searching
+		s.Servers[0].Up()
+		s.Next(events, missed)
+	})
 }
 
 func TestAWatchThatKuberelayOrItsTimeoutEndsIsNotResumed(t *testing.T) {
@@ -155,8 +157,7 @@ func TestAWatchThatKuberelayOrItsTimeoutEndsIsNotResumed(t *testing.T) {
 		}},
 		{"its time is over", "&resourceVersion=100&timeoutSeconds=1", func(*testdaemon.Streams) {}},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, tc.name, func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 2)
 			added := s.History.Happen("ADDED", "a") // before the watch, whose timeout may be short
 			events := s.Watch(tc.query)
@@ -174,42 +175,44 @@ func TestAWatchThatKuberelayOrItsTimeoutEndsIsNotResumed(t *testing.T) {
 
 // All watches of a server that dies go on, and each one has every event.
 func TestManyWatchesOutliveTheirAPIServer(t *testing.T) {
-	const watches = 200
-	s := testdaemon.NewStreams(t, 3)
-	var all sync.WaitGroup
-	want := make([]fakeapi.PodEvent, 0, 60)
-	for i := range cap(want) {
-		want = append(want, fakeapi.PodEvent{Type: "ADDED", Name: strconv.Itoa(i), Version: 101 + i})
-	}
-	got := make([][]fakeapi.PodEvent, watches)
-	for i := range got {
-		events := s.Watch("&resourceVersion=100")
-		all.Go(func() {
-			for range want {
-				event, err := fakeapi.ReadPodEvent(events)
-				if err != nil {
-					t.Errorf("watch %d: %v after %d events", i, err, len(got[i]))
-					return
+	testnet.Test(t, func(t *testing.T) {
+		const watches = 200
+		s := testdaemon.NewStreams(t, 3)
+		var all sync.WaitGroup
+		want := make([]fakeapi.PodEvent, 0, 60)
+		for i := range cap(want) {
+			want = append(want, fakeapi.PodEvent{Type: "ADDED", Name: strconv.Itoa(i), Version: 101 + i})
+		}
+		got := make([][]fakeapi.PodEvent, watches)
+		for i := range got {
+			events := s.Watch("&resourceVersion=100")
+			all.Go(func() {
+				for range want {
+					event, err := fakeapi.ReadPodEvent(events)
+					if err != nil {
+						t.Errorf("watch %d: %v after %d events", i, err, len(got[i]))
+						return
+					}
+					got[i] = append(got[i], event)
 				}
-				got[i] = append(got[i], event)
+			})
+		}
+		for i, event := range want {
+			s.History.Happen(event.Type, event.Name)
+			if i%20 == 10 {
+				server := s.History.Serving()
+				s.Servers[server].Down()
+				s.Replicas[server].Await(0)
+				s.Servers[server].Up()
 			}
-		})
-	}
-	for i, event := range want {
-		s.History.Happen(event.Type, event.Name)
-		if i%20 == 10 {
-			server := s.History.Serving()
-			s.Servers[server].Down()
-			s.Replicas[server].Await(0)
-			s.Servers[server].Up()
 		}
-	}
-	all.Wait()
-	for i := range got {
-		if diff := cmp.Diff(want, got[i]); diff != "" {
-			t.Fatalf("watch %d (-want +got)\n%s", i, diff)
+		all.Wait()
+		for i := range got {
+			if diff := cmp.Diff(want, got[i]); diff != "" {
+				t.Fatalf("watch %d (-want +got)\n%s", i, diff)
+			}
 		}
-	}
+	})
 }
 
 // followedLog is a container's log as every API server sends it.
@@ -256,104 +259,110 @@ func (l *followedLog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func TestAFollowedLogOutlivesItsAPIServer(t *testing.T) {
 	t.Parallel()
-	const path = "/api/v1/namespaces/default/pods/p/log"
-	s := testdaemon.NewStreams(t, 2)
-	log := &followedLog{changed: make(chan struct{})}
-	for _, server := range s.Servers {
-		server.Handle("GET "+path, log)
-	}
-	log.write("before the tail")
-	log.write("0")
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+path+"?follow=true&container=c", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	lines := bufio.NewReader(resp.Body)
-	read := func(want string) {
-		t.Helper()
-		if line, err := lines.ReadString('\n'); err != nil || line != want+"\n" {
-			t.Fatalf("%q, %v, want %q; resumes: %v", line, err, want, s.Resumed())
+	testnet.Test(t, func(t *testing.T) {
+		const path = "/api/v1/namespaces/default/pods/p/log"
+		s := testdaemon.NewStreams(t, 2)
+		log := &followedLog{changed: make(chan struct{})}
+		for _, server := range s.Servers {
+			server.Handle("GET "+path, log)
 		}
-	}
-	read("before the tail")
-	read("0")
-	for i := range 20 {
-		if i%5 == 2 {
-			for _, server := range s.Servers {
-				server.CutConnections()
+		log.write("before the tail")
+		log.write("0")
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+path+"?follow=true&container=c", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := s.Client.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		lines := bufio.NewReader(resp.Body)
+		read := func(want string) {
+			t.Helper()
+			if line, err := lines.ReadString('\n'); err != nil || line != want+"\n" {
+				t.Fatalf("%q, %v, want %q; resumes: %v", line, err, want, s.Resumed())
 			}
 		}
-		log.write(strconv.Itoa(i + 1))
-		read(strconv.Itoa(i + 1))
-	}
-	if got := s.Resumed(); len(got) < 4 { // more, if it was already at the second server when that was cut
-		t.Errorf("resumes: %q, want 4", got)
-	}
+		read("before the tail")
+		read("0")
+		for i := range 20 {
+			if i%5 == 2 {
+				for _, server := range s.Servers {
+					server.CutConnections()
+				}
+			}
+			log.write(strconv.Itoa(i + 1))
+			read(strconv.Itoa(i + 1))
+		}
+		if got := s.Resumed(); len(got) < 4 { // more, if it was already at the second server when that was cut
+			t.Errorf("resumes: %q, want 4", got)
+		}
+	})
 }
 
 // The next API server's kubelet has other lines: the container was restarted.
 func TestALogThatCannotBeResumedReleasesItsConnections(t *testing.T) {
-	t.Setenv("DISABLE_HTTP2", "1") // that connection stays open for its pings, and belongs to no attempt
-	const path = "/api/v1/namespaces/default/pods/p/log"
-	s := testdaemon.NewStreams(t, 2)
-	before, after := &followedLog{changed: make(chan struct{})}, &followedLog{changed: make(chan struct{})}
-	var asked atomic.Int32
-	for _, server := range s.Servers {
-		server.Handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if asked.Add(1) == 1 {
-				before.ServeHTTP(w, r)
-				return
-			}
-			after.ServeHTTP(w, r)
-		}))
-	}
-	before.write("first")
-	for range 10 {
-		after.write("other")
-	}
-	request, _ := http.NewRequest("GET", s.URL+path+"?follow=true", nil)
-	request.Header.Set("Authorization", "Bearer own") // so each attempt has a connection of its own
-	resp, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if line, err := bufio.NewReader(resp.Body).ReadString('\n'); err != nil || line != "first\n" {
-		t.Fatalf("%q, %v", line, err)
-	}
-	for _, server := range s.Servers {
-		server.CutConnections()
-	}
-	if rest, err := io.ReadAll(resp.Body); err == nil || len(rest) > 0 {
-		t.Errorf("%q, %v, want the log to break off", rest, err)
-	}
-	testdaemon.Eventually(t, "all connections are released", func() bool { return s.Held() == 0 })
+	testnet.Test(t, func(t *testing.T) {
+		t.Setenv("DISABLE_HTTP2", "1") // that connection stays open for its pings, and belongs to no attempt
+		const path = "/api/v1/namespaces/default/pods/p/log"
+		s := testdaemon.NewStreams(t, 2)
+		before, after := &followedLog{changed: make(chan struct{})}, &followedLog{changed: make(chan struct{})}
+		var asked atomic.Int32
+		for _, server := range s.Servers {
+			server.Handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if asked.Add(1) == 1 {
+					before.ServeHTTP(w, r)
+					return
+				}
+				after.ServeHTTP(w, r)
+			}))
+		}
+		before.write("first")
+		for range 10 {
+			after.write("other")
+		}
+		request, _ := http.NewRequest("GET", s.URL+path+"?follow=true", nil)
+		request.Header.Set("Authorization", "Bearer own") // so each attempt has a connection of its own
+		resp, err := s.Client.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if line, err := bufio.NewReader(resp.Body).ReadString('\n'); err != nil || line != "first\n" {
+			t.Fatalf("%q, %v", line, err)
+		}
+		for _, server := range s.Servers {
+			server.CutConnections()
+		}
+		if rest, err := io.ReadAll(resp.Body); err == nil || len(rest) > 0 {
+			t.Errorf("%q, %v, want the log to break off", rest, err)
+		}
+		testdaemon.Eventually(t, "all connections are released", func() bool { return s.Held() == 0 })
+	})
 }
 
 func TestAWatchWithoutAnAPIServerDoesNotHoldUpAStop(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 2)
-	searching := noUpstream(s)
-	events := s.Watch("&resourceVersion=100")
-	s.Next(events, s.History.Happen("ADDED", "a"))
-	lost := time.Now()
-	for _, server := range s.Servers {
-		server.Down()
-	}
-	<-searching
-	s.Handler.Drain()
-	s.Registry.End(t.Context(), flight.Match{}, flight.Stop)
-	if event, err := fakeapi.ReadPodEvent(events); err != io.EOF {
-		t.Errorf("%v, %v, want a clean end", event, err)
-	}
-	if took := time.Since(lost); took >= resume.ResumeWindow {
-		t.Errorf("the watch has searched for an API server for all of %v", took)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 2)
+		searching := noUpstream(s)
+		events := s.Watch("&resourceVersion=100")
+		s.Next(events, s.History.Happen("ADDED", "a"))
+		lost := time.Now()
+		for _, server := range s.Servers {
+			server.Down()
+		}
+		<-searching
+		s.Handler.Drain()
+		s.Registry.End(t.Context(), flight.Match{}, flight.Stop)
+		if event, err := fakeapi.ReadPodEvent(events); err != io.EOF {
+			t.Errorf("%v, %v, want a clean end", event, err)
+		}
+		if took := time.Since(lost); took >= resume.ResumeWindow {
+			t.Errorf("the watch has searched for an API server for all of %v", took)
+		}
+	})
 }
 
 // noUpstream returns a channel that receives when a request has found no API server.

@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -15,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 const (
@@ -34,8 +33,7 @@ func TestAServerThatRefusesAnAddedParameterGetsTheClientsQuery(t *testing.T) {
 		"time stamps":              {podLog + "?follow=true", line, testdaemon.AnswerWith(http.StatusBadRequest, "{}")},
 		"stamps of another form":   {podLog + "?follow=true", line, testdaemon.AnswerWith(http.StatusOK, "2026-12-31T23:59:57.2Z "+line)},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 1)
 			path, _, _ := strings.Cut(tc.uri, "?")
 			s.Servers[0].Handle(path, tc.refusal)
@@ -50,41 +48,44 @@ func TestAServerThatRefusesAnAddedParameterGetsTheClientsQuery(t *testing.T) {
 
 func TestEveryServerIsAskedBeforeAWatchEndsAsExpired(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 4)
-	events := s.Watch("&resourceVersion=100")
-	s.Next(events, s.History.Happen("ADDED", "a"))
-	first := s.History.Serving()
-	for i, server := range s.Servers {
-		if i != first {
-			server.Handle(testdaemon.PodWatches, testdaemon.AnswerWith(http.StatusOK, expiredEvent))
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 4)
+		events := s.Watch("&resourceVersion=100")
+		s.Next(events, s.History.Happen("ADDED", "a"))
+		first := s.History.Serving()
+		for i, server := range s.Servers {
+			if i != first {
+				server.Handle(testdaemon.PodWatches, testdaemon.AnswerWith(http.StatusOK, expiredEvent))
+			}
 		}
-	}
-	s.Servers[first].CutConnections()
-	s.Replicas[first].Await(0)
-	s.Next(events, s.History.Happen("ADDED", "b"))
+		s.Servers[first].CutConnections()
+		s.Replicas[first].Await(0)
+		s.Next(events, s.History.Happen("ADDED", "b"))
+	})
 }
 
 func TestEventsThatExpireTogetherOutliveTheirServer(t *testing.T) {
 	t.Parallel()
-	const path = "/api/v1/events"
-	deletion := func(name string) string {
-		return `{"type":"DELETED","object":{"metadata":{"name":"` + name + `","resourceVersion":"8"}}}` + "\n"
-	}
-	s := testdaemon.NewStreams(t, 1)
-	s.Servers[0].Handle(path+"?watch=1&resourceVersion=5*", testdaemon.StaysOpen("application/json", deletion("a")))
-	s.Servers[0].Handle(path+"?watch=1&allowWatchBookmarks=true&resourceVersion=7", testdaemon.StaysOpen("application/json", deletion("a")+deletion("b")))
-	events := s.Open(path + "?watch=1&resourceVersion=5")
-	s.Read(events, deletion("a"))
-	s.Servers[0].CutConnections()
-	s.Read(events, deletion("b"))
+	testnet.Test(t, func(t *testing.T) {
+		const path = "/api/v1/events"
+		deletion := func(name string) string {
+			return `{"type":"DELETED","object":{"metadata":{"name":"` + name + `","resourceVersion":"8"}}}` + "\n"
+		}
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle(path+"?watch=1&resourceVersion=5*", testdaemon.StaysOpen("application/json", deletion("a")))
+		s.Servers[0].Handle(path+"?watch=1&allowWatchBookmarks=true&resourceVersion=7", testdaemon.StaysOpen("application/json", deletion("a")+deletion("b")))
+		events := s.Open(path + "?watch=1&resourceVersion=5")
+		s.Read(events, deletion("a"))
+		s.Servers[0].CutConnections()
+		s.Read(events, deletion("b"))
+	})
 }
 
 func TestAWatchOfAGroupThatIsNewerThanTheLastRefresh(t *testing.T) {
 	t.Parallel()
 	const path = "/apis/new.example.org/v1/things"
 	for name, service := range map[string]string{"a custom resource goes on": "null", "an aggregated API does not": "{}"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 1)
 			s.History.Serve(s.Servers[0], path)
 			groups := apigroups.New()
@@ -119,25 +120,29 @@ func TestAWatchOfAGroupThatIsNewerThanTheLastRefresh(t *testing.T) {
 
 func TestALogIsResumedWithinALine(t *testing.T) {
 	t.Parallel()
-	const begun = "2026-12-31T23:59:57.000000001Z copying... "
-	s := testdaemon.NewStreams(t, 1)
-	s.Servers[0].Handle(podLog, testdaemon.StaysOpen("text/plain", begun), testdaemon.StaysOpen("text/plain", begun+"done\n"))
-	log := s.Open(podLog + "?follow=true")
-	s.Read(log, "copying... ")
-	s.Servers[0].CutConnections()
-	s.Read(log, "done\n")
+	testnet.Test(t, func(t *testing.T) {
+		const begun = "2026-12-31T23:59:57.000000001Z copying... "
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle(podLog, testdaemon.StaysOpen("text/plain", begun), testdaemon.StaysOpen("text/plain", begun+"done\n"))
+		log := s.Open(podLog + "?follow=true")
+		s.Read(log, "copying... ")
+		s.Servers[0].CutConnections()
+		s.Read(log, "done\n")
+	})
 }
 
 func TestALogWhoseLinesDoNotComeAgainDoesNotEndCleanly(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 1)
-	s.Servers[0].Handle(podLog,
-		testdaemon.StaysOpen("text/plain", "2026-12-31T23:59:57.000000001Z before the rotation\n"),
-		testdaemon.AnswerWith(http.StatusOK, "2026-12-31T23:59:57.500000000Z after it\n"))
-	log := s.Open(podLog + "?follow=true")
-	s.Read(log, "before the rotation\n")
-	s.Servers[0].CutConnections()
-	if rest, err := io.ReadAll(log); err == nil || len(rest) > 0 {
-		t.Errorf("%q, %v, want the log to break off", rest, err)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle(podLog,
+			testdaemon.StaysOpen("text/plain", "2026-12-31T23:59:57.000000001Z before the rotation\n"),
+			testdaemon.AnswerWith(http.StatusOK, "2026-12-31T23:59:57.500000000Z after it\n"))
+		log := s.Open(podLog + "?follow=true")
+		s.Read(log, "before the rotation\n")
+		s.Servers[0].CutConnections()
+		if rest, err := io.ReadAll(log); err == nil || len(rest) > 0 {
+			t.Errorf("%q, %v, want the log to break off", rest, err)
+		}
+	})
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -15,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // node serves a container's log and its pod as an API server with a real kubelet does.
@@ -157,8 +156,7 @@ func TestALogEndsInOrderOnlyWithItsContainer(t *testing.T) {
 		{"and the pod may not be read", "&tailLines=0", "", func(n *node) { n.change(func(*life) { n.pod = http.StatusForbidden }); restartUnseen(n) }, "error"},
 		{"the container restarts twice unseen", "", "a b", func(n *node) { n.withoutKubelet(func(*life) { n.restart(); n.restart() }) }, "error"},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, tc.name, func(t *testing.T) {
 			n, s := newNode(t)
 			n.change(func(l *life) { l.write(strings.Fields(tc.before)...) })
 			log := s.Open(podLog + "?follow=true" + tc.query)
@@ -179,35 +177,39 @@ func TestALogEndsInOrderOnlyWithItsContainer(t *testing.T) {
 
 func TestALogEndsAlthoughItsLastLinesAreTooLongToCompare(t *testing.T) {
 	t.Parallel()
-	n, s := newNode(t)
-	long := strings.Repeat("x", 1<<20)
-	n.change(func(l *life) { l.write("a", long); l.ended = true })
-	got, err := io.ReadAll(s.Open(podLog + "?follow=true"))
-	if err != nil || string(got) != "a\n"+long+"\n" {
-		t.Errorf("the client got %d bytes, %v", len(got), err)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		n, s := newNode(t)
+		long := strings.Repeat("x", 1<<20)
+		n.change(func(l *life) { l.write("a", long); l.ended = true })
+		got, err := io.ReadAll(s.Open(podLog + "?follow=true"))
+		if err != nil || string(got) != "a\n"+long+"\n" {
+			t.Errorf("the client got %d bytes, %v", len(got), err)
+		}
+	})
 }
 
 // The check of the log's end has to avoid the client's own server too.
 func TestALogEndsAlthoughOneServerCannotReachTheKubelet(t *testing.T) {
 	t.Parallel()
-	n, _ := newNode(t)
-	n.change(func(l *life) { l.write("a") })
-	s := testdaemon.NewStreams(t, 2)
-	var first atomic.Pointer[fakeapi.Server]
-	for _, server := range s.Servers {
-		server.Handle("GET "+podLog, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if first.CompareAndSwap(nil, server); first.Load() == server {
-				fakeapi.Kubelet500().ServeHTTP(w, r)
-			} else {
-				n.serveLog(w, r)
-			}
-		}))
-	}
-	log := s.Open(podLog + "?follow=true")
-	s.Read(log, "a\n")
-	n.change(func(l *life) { l.write("last"); l.ended = true })
-	if got, err := io.ReadAll(log); err != nil || string(got) != "last\n" || len(s.Resumed()) > 0 {
-		t.Errorf("the client got %q, %v; resumes: %q", got, err, s.Resumed())
-	}
+	testnet.Test(t, func(t *testing.T) {
+		n, _ := newNode(t)
+		n.change(func(l *life) { l.write("a") })
+		s := testdaemon.NewStreams(t, 2)
+		var first atomic.Pointer[fakeapi.Server]
+		for _, server := range s.Servers {
+			server.Handle("GET "+podLog, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if first.CompareAndSwap(nil, server); first.Load() == server {
+					fakeapi.Kubelet500().ServeHTTP(w, r)
+				} else {
+					n.serveLog(w, r)
+				}
+			}))
+		}
+		log := s.Open(podLog + "?follow=true")
+		s.Read(log, "a\n")
+		n.change(func(l *life) { l.write("last"); l.ended = true })
+		if got, err := io.ReadAll(log); err != nil || string(got) != "last\n" || len(s.Resumed()) > 0 {
+			t.Errorf("the client got %q, %v; resumes: %q", got, err, s.Resumed())
+		}
+	})
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -19,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -129,22 +128,24 @@ func TestAWatchReturnsToTheOnlyReadyServer(t *testing.T) {
 
 func TestALogReturnsToTheOnlyReadyServer(t *testing.T) {
 	t.Parallel()
-	const (
-		path   = "/api/v1/namespaces/x/pods/p/log"
-		first  = "2026-01-01T00:00:01.000000000Z one\n"
-		second = "2026-01-01T00:00:02.000000000Z two\n"
-	)
-	s := testdaemon.NewStreams(t, 2)
-	s.Cluster.Pool.Drain(s.Servers[1].Addr, true)
-	losesKubelet := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, first)
-		_ = http.NewResponseController(w).Flush()
+	testnet.Test(t, func(t *testing.T) {
+		const (
+			path   = "/api/v1/namespaces/x/pods/p/log"
+			first  = "2026-01-01T00:00:01.000000000Z one\n"
+			second = "2026-01-01T00:00:02.000000000Z two\n"
+		)
+		s := testdaemon.NewStreams(t, 2)
+		s.Cluster.Pool.Drain(s.Servers[1].Addr, true)
+		losesKubelet := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, first)
+			_ = http.NewResponseController(w).Flush()
+		})
+		continues := testdaemon.StaysOpen("text/plain", first+second)
+		s.Servers[0].Handle("GET "+path, losesKubelet, continues)
+		s.Servers[1].Handle("GET "+path, continues)
+		s.Read(s.Open(path+"?follow=true"), "one\ntwo\n")
+		if got := s.Servers[1].Requests("GET " + path); len(got) > 0 {
+			t.Errorf("the drained server got %d requests", len(got))
+		}
 	})
-	continues := testdaemon.StaysOpen("text/plain", first+second)
-	s.Servers[0].Handle("GET "+path, losesKubelet, continues)
-	s.Servers[1].Handle("GET "+path, continues)
-	s.Read(s.Open(path+"?follow=true"), "one\ntwo\n")
-	if got := s.Servers[1].Requests("GET " + path); len(got) > 0 {
-		t.Errorf("the drained server got %d requests", len(got))
-	}
 }

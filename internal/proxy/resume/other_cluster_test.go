@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -8,23 +6,26 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // The pool still has the previous cluster's servers, so no check of an upstream would end the watch.
 func TestAWatchIsNotResumedOnceTheKubeconfigNamesAnotherCluster(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 2)
-	var origin atomic.Value
-	origin.Store("")
-	s.Cluster.Origin = func() string { return origin.Load().(string) }
-	events := s.Watch("&resourceVersion=100")
-	s.Next(events, s.History.Happen("ADDED", "a"))
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 2)
+		var origin atomic.Value
+		origin.Store("")
+		s.Cluster.Origin = func() string { return origin.Load().(string) }
+		events := s.Watch("&resourceVersion=100")
+		s.Next(events, s.History.Happen("ADDED", "a"))
 
-	origin.Store("another cluster")
-	s.Servers[s.History.Serving()].Down()
-	s.History.Happen("ADDED", "b")
-	if event, err := fakeapi.ReadPodEvent(events); err == nil {
-		t.Errorf("the watch continues with %+v", event)
-	}
-	s.WantResumes("lost impossible")
+		origin.Store("another cluster")
+		s.Servers[s.History.Serving()].Down()
+		s.History.Happen("ADDED", "b")
+		if event, err := fakeapi.ReadPodEvent(events); err == nil {
+			t.Errorf("the watch continues with %+v", event)
+		}
+		s.WantResumes("lost impossible")
+	})
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -18,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -80,7 +79,7 @@ func TestAParkedWatchEndsOnce(t *testing.T) {
 		},
 	} {
 		for _, resumes := range []bool{true, false} {
-			t.Run(fmt.Sprint(name, ", resume ", resumes), func(t *testing.T) {
+			testnet.Run(t, fmt.Sprint(name, ", resume ", resumes), func(t *testing.T) {
 				s := testdaemon.NewStreams(t, 1)
 				s.Cluster.Resume = func() bool { return resumes }
 				done := countCleanUps(s)
@@ -100,44 +99,48 @@ func TestAParkedWatchEndsOnce(t *testing.T) {
 
 func TestAParkedWatchOutlivesItsAPIServer(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 2)
-	w := detach(s, s.Handler)
-	s.Next(w.events, s.History.Happen("ADDED", "a"))
-	s.Servers[s.History.Serving()].Down()
-	s.Next(w.events, s.History.Happen("MODIFIED", "a"))
-	s.Next(w.events, s.History.Happen("DELETED", "a"))
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 2)
+		w := detach(s, s.Handler)
+		s.Next(w.events, s.History.Happen("ADDED", "a"))
+		s.Servers[s.History.Serving()].Down()
+		s.Next(w.events, s.History.Happen("MODIFIED", "a"))
+		s.Next(w.events, s.History.Happen("DELETED", "a"))
+	})
 }
 
 func TestClientsThatDoNotReadDelayNoOtherWatch(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 1)
-	var watches []*detachedWatch
-	for range 30 {
-		watches = append(watches, detach(s, s.Handler))
-	}
-	added, deleted := s.History.Happen("ADDED", "a"), s.History.Happen("DELETED", "a")
-	for _, w := range watches { // while all later ones block their workers
-		s.Next(w.events, added)
-		s.Next(w.events, deleted)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 1)
+		var watches []*detachedWatch
+		for range 30 {
+			watches = append(watches, detach(s, s.Handler))
+		}
+		added, deleted := s.History.Happen("ADDED", "a"), s.History.Happen("DELETED", "a")
+		for _, w := range watches { // while all later ones block their workers
+			s.Next(w.events, added)
+			s.Next(w.events, deleted)
+		}
+	})
 }
 
 func TestAWatchGoesOnThoughAWorkerPanics(t *testing.T) {
-	s := testdaemon.NewStreams(t, 1)
-	w := detach(s, s.Handler)
-	planted := plant.At(t, "worker for watches")
-	s.Next(w.events, s.History.Happen("ADDED", "a"))
-	planted.Await()
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 1)
+		w := detach(s, s.Handler)
+		planted := plant.At(t, "worker for watches")
+		s.Next(w.events, s.History.Happen("ADDED", "a"))
+		planted.Await()
+	})
 }
 
 func TestAPanicBreaksOffAParkedWatch(t *testing.T) {
 	for name, detaches := range map[string]bool{"its handler has returned": true, "its handler waits": false} {
-		t.Run(name, func(t *testing.T) {
+		testnet.Run(t, name, func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 1)
 			if !detaches {
-				server := httptest.NewServer(s.Handler)
-				t.Cleanup(server.Close)
-				s.URL = server.URL
+				s.URL = testnet.HTTPServer(t, s.Handler).URL
 			}
 			events := s.Watch("&resourceVersion=100")
 			s.Next(events, s.History.Happen("ADDED", "a"))
@@ -161,15 +164,17 @@ func (faultyWriter) Flush() { panic("a bug") }
 
 func TestAPanicBeforeAWatchIsParkedLeavesNothingOpen(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 1)
-	done := countCleanUps(s)
-	defer func() {
-		if recover() == nil || !done.are(1) {
-			t.Errorf("clean-ups: %+v, want a panic and one of each", done)
-		}
-		s.Replicas[0].Await(0)
-	}()
-	done.ServeHTTP(faultyWriter{httptest.NewRecorder()}, httptest.NewRequest(http.MethodGet, testdaemon.AllPods+"?watch=true", nil))
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 1)
+		done := countCleanUps(s)
+		defer func() {
+			if recover() == nil || !done.are(1) {
+				t.Errorf("clean-ups: %+v, want a panic and one of each", done)
+			}
+			s.Replicas[0].Await(0)
+		}()
+		done.ServeHTTP(faultyWriter{httptest.NewRecorder()}, httptest.NewRequest(http.MethodGet, testdaemon.AllPods+"?watch=true", nil))
+	})
 }
 
 // countCleanUps returns a handler of watches that counts their clean-ups.

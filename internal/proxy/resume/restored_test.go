@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -9,6 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func TestAWatchThatIsAheadOfItsClusterEndsWithExpired(t *testing.T) {
@@ -19,8 +18,7 @@ func TestAWatchThatIsAheadOfItsClusterEndsWithExpired(t *testing.T) {
 		"after a list that has failed":   {testdaemon.AnswerWith(http.StatusServiceUnavailable, "{}"), restored},
 		"with a right for its selection": {testdaemon.AnswerWith(http.StatusForbidden, "{}"), restored},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 2)
 			events := s.Watch("&resourceVersion=100&fieldSelector=metadata.name%3Da")
 			s.Next(events, s.History.Happen("ADDED", "a"))

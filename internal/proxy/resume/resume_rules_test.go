@@ -3,7 +3,6 @@ package resume_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -19,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/proxy/resume"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -68,10 +68,9 @@ func (c watchingClient) Write(p []byte) (int, error) {
 
 // listenerOf returns a single listener whose cluster has one server.
 func listenerOf(t *testing.T, api http.Handler) *admission.Listener {
-	server := httptest.NewServer(api)
-	t.Cleanup(server.Close)
+	server := testnet.HTTPServer(t, api)
 	u := upstream.New(upstream.Options{
-		ID: "a", URL: &url.URL{Scheme: "http", Host: server.Listener.Addr().String()}, Dial: new(net.Dialer).DialContext,
+		ID: "a", URL: &url.URL{Scheme: "http", Host: server.Listener.Addr().String()}, Dial: testnet.Dialer(t),
 	})
 	t.Cleanup(u.Close)
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
@@ -103,8 +102,7 @@ func TestAWatchIsResumedOnlyWithItsPermissionAndAtItsCluster(t *testing.T) {
 			l.Current = func() *admission.Listener { return next }
 		}, 10, 1, false},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			api := &losingServer{version: test.version}
 			l := listenerOf(t, api)
 			ctx, leave := context.WithCancel(t.Context())

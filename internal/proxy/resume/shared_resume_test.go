@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -8,6 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // TestSharedResumeChecksTheClientsCurrentRights: what a client may no longer do, it cannot
@@ -28,8 +27,7 @@ func TestSharedResumeChecksTheClientsCurrentRights(t *testing.T) {
 			})
 		},
 	} {
-		t.Run(reason, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, reason, func(t *testing.T) {
 			r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { testdaemon.QuickProbes(cfg) })
 			r.Servers[0].Watch(testdaemon.Pods, nil)
 			w := r.Watch(testdaemon.AliceToken, "resourceVersion=5")

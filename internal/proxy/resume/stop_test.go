@@ -1,5 +1,3 @@
-//go:build slow
-
 package resume_test
 
 import (
@@ -8,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
 func TestAStopDuringAWriteCompletesTheEvent(t *testing.T) {
 	t.Parallel()
 	for name, size := range map[string]int{"an event in one write": 100, "an event in many writes": 200_000} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			event := `{"type":"ADDED","object":{"metadata":{"resourceVersion":"7"},"data":"` + strings.Repeat("x", size) + "\"}}\n"
 			s := testdaemon.NewStreams(t, 1)
 			s.Servers[0].Handle(testdaemon.PodWatches, testdaemon.StaysOpen("application/json", event))
@@ -33,11 +31,13 @@ func TestAStopDuringAWriteCompletesTheEvent(t *testing.T) {
 // The rest of a line, such as a prompt, may never come.
 func TestAStopDoesNotWaitForTheEndOfALogLine(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.NewStreams(t, 1)
-	s.Servers[0].Handle(podLog, testdaemon.StaysOpen("text/plain", "2026-12-31T23:59:57.000000001Z name: "))
-	body := stall(s, podLog+"?follow=true")
-	s.Registry.End(t.Context(), flight.Match{}, flight.Stop)
-	if got, err := io.ReadAll(body); err == nil || string(got) != "name: " {
-		t.Errorf("%q and %v, want the prompt and an error", got, err)
-	}
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle(podLog, testdaemon.StaysOpen("text/plain", "2026-12-31T23:59:57.000000001Z name: "))
+		body := stall(s, podLog+"?follow=true")
+		s.Registry.End(t.Context(), flight.Match{}, flight.Stop)
+		if got, err := io.ReadAll(body); err == nil || string(got) != "name: " {
+			t.Errorf("%q and %v, want the prompt and an error", got, err)
+		}
+	})
 }

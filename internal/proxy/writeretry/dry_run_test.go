@@ -1,5 +1,3 @@
-//go:build slow
-
 package writeretry_test
 
 import (
@@ -14,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 func TestADryRunJudgesACreateThatWasRewritten(t *testing.T) {
@@ -51,8 +50,7 @@ func TestADryRunJudgesACreateThatWasRewritten(t *testing.T) {
 			body: strings.Replace(sent, `""`, `"","resourceVersion":"7"`, 1),
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			reject := testdaemon.EditListener(func(l *config.Listener) { l.Filter.RejectMethods = strings.Fields(test.reject) })
 			r := testdaemon.Start(t, testdaemon.Servers(t, 1), withFlag(true), reject)
 			path, stored, dryRuns := cmp.Or(test.path, pods), cmp.Or(test.stored, stored), 0
@@ -80,18 +78,20 @@ func TestADryRunJudgesACreateThatWasRewritten(t *testing.T) {
 
 func TestACreateInProtobufIsJudgedInJSON(t *testing.T) {
 	t.Parallel()
-	const path, finalizer, noPhase = "/api/v1/namespaces", "\x12\x03\x0a\x01f", "\x1a\x02\x0a\x00"
-	sent := metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
-	stored := sent
-	stored.UID, stored.CreationTimestamp = "1", metav1.Unix(1893456000, 0)
-	for fields, code := range map[string]int{noPhase: 201, finalizer: 502} {
-		r := testdaemon.Start(t, testdaemon.Servers(t, 1), withFlag(true))
-		r.Handle("POST "+path, fakeapi.Hangup(), respond(409, "{}"))
-		r.Handle("GET "+path+"/a", respond(200, inProtobuf(&stored, "")), respond(200, newPod))
-		r.Handle("PUT "+path+"/a", respond(200, newPod))
-		got := r.Do("POST", path, inProtobuf(&sent, fields), "Content-Type", protobuf)
-		if got.Code != code || code == 201 && got.Body != inProtobuf(&stored, "") {
-			t.Errorf("%q: got %+v, want %d", fields, got, code)
+	testnet.Test(t, func(t *testing.T) {
+		const path, finalizer, noPhase = "/api/v1/namespaces", "\x12\x03\x0a\x01f", "\x1a\x02\x0a\x00"
+		sent := metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+		stored := sent
+		stored.UID, stored.CreationTimestamp = "1", metav1.Unix(1893456000, 0)
+		for fields, code := range map[string]int{noPhase: 201, finalizer: 502} {
+			r := testdaemon.Start(t, testdaemon.Servers(t, 1), withFlag(true))
+			r.Handle("POST "+path, fakeapi.Hangup(), respond(409, "{}"))
+			r.Handle("GET "+path+"/a", respond(200, inProtobuf(&stored, "")), respond(200, newPod))
+			r.Handle("PUT "+path+"/a", respond(200, newPod))
+			got := r.Do("POST", path, inProtobuf(&sent, fields), "Content-Type", protobuf)
+			if got.Code != code || code == 201 && got.Body != inProtobuf(&stored, "") {
+				t.Errorf("%q: got %+v, want %d", fields, got, code)
+			}
 		}
-	}
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -22,6 +21,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/proxy/writeretry"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -60,10 +60,9 @@ func (s *losingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // writesAfterALoss sends a write with --retry-writes to a [losingServer], and returns the bodies that have arrived.
 func writesAfterALoss(t *testing.T, r *http.Request) []string {
 	api := new(losingServer)
-	server := httptest.NewServer(api)
-	defer server.Close()
+	server := testnet.HTTPServer(t, api)
 	u := upstream.New(upstream.Options{
-		ID: "a", URL: &url.URL{Scheme: "http", Host: server.Listener.Addr().String()}, Dial: new(net.Dialer).DialContext,
+		ID: "a", URL: &url.URL{Scheme: "http", Host: server.Listener.Addr().String()}, Dial: testnet.Dialer(t),
 	})
 	defer u.Close()
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
@@ -104,8 +103,7 @@ func TestALostWriteIsRepeatedOnlyIfItCannotChangeMoreThanTheFirst(t *testing.T) 
 			"DELETE " + pods + "/x", asJSON, "{}", `{"preconditions":{"uid":"old"}}`,
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			method, path, _ := strings.Cut(test.line, " ")
 			r := httptest.NewRequest(method, path, strings.NewReader(test.body))
 			r.Header.Set("Content-Type", test.contentType)

@@ -1,5 +1,3 @@
-//go:build slow
-
 package writeretry_test
 
 import (
@@ -16,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 const (
@@ -76,8 +75,7 @@ func TestWhichWritesAreCovered(t *testing.T) {
 		"an unknown option":     {"DELETE " + pods + "/a", "", `{"keep":true}`, false},
 	} {
 		for _, on := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, flag %t", name, on), func(t *testing.T) {
-				t.Parallel()
+			testnet.Run(t, fmt.Sprintf("%s, flag %t", name, on), func(t *testing.T) {
 				r := testdaemon.Start(t, testdaemon.Servers(t, 1), withFlag(on))
 				r.Handle("GET "+pods+"/a", respond(200, oldPod))
 				r.Handle(test.request, fakeapi.Hangup(), respond(200, "{}"))
@@ -125,8 +123,7 @@ func TestARefusedCreateIsReadBack(t *testing.T) {
 		"a Lease":                   {leases, asJSON, named, newPod, 409, 502, 0},
 		"--reject-paths":            {"/api/v1/namespaces/x/secrets", asJSON, named, newPod, 409, 502, 0},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			reject := testdaemon.EditListener(func(l *config.Listener) { l.Filter.RejectPaths = []string{"/secrets/"} })
 			r := testdaemon.Start(t, testdaemon.Servers(t, 1), withFlag(true), reject)
 			r.Handle("POST "+test.path, fakeapi.Hangup(), respond(test.refusal, "{}"))
@@ -155,8 +152,7 @@ func TestARepeatedDeleteKeepsItsOptions(t *testing.T) {
 		"in protobuf":      {"", protobuf, inProtobuf(options, ""), orphan},
 		"the client's UID": {"", "application/json", `{"preconditions":{"uid":"2"}}`, `{"preconditions":{"uid":"2"}}`},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		testnet.Run(t, name, func(t *testing.T) {
 			r := testdaemon.Start(t, testdaemon.Servers(t, 1), withFlag(true))
 			r.Handle("GET "+pods+"/a", respond(200, oldPod))
 			r.Handle("DELETE "+pods+"/a", fakeapi.Hangup(), http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -173,27 +169,31 @@ func TestARepeatedDeleteKeepsItsOptions(t *testing.T) {
 
 func TestARevokedWriteIsNotRetried(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, c *config.Configuration) { withFlag(true)(c) })
-	const put = "PUT " + pods + "/a"
-	r.Handle(put, fakeapi.Hangup(), respond(200, "{}"), http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
-		r.Revoke("alice")
-		<-q.Context().Done()
-	}))
-	for i, code := range []int{200, 502} {
-		got := r.Do("PUT", pods+"/a", named, "Authorization", "Bearer "+testdaemon.AliceToken)
-		if got.Code != code || r.Received(put) != i+2 || r.Metric(retried) != 1 {
-			t.Errorf("got %+v after %d requests, want %d after %d", got, r.Received(put), code, i+2)
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, c *config.Configuration) { withFlag(true)(c) })
+		const put = "PUT " + pods + "/a"
+		r.Handle(put, fakeapi.Hangup(), respond(200, "{}"), http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
+			r.Revoke("alice")
+			<-q.Context().Done()
+		}))
+		for i, code := range []int{200, 502} {
+			got := r.Do("PUT", pods+"/a", named, "Authorization", "Bearer "+testdaemon.AliceToken)
+			if got.Code != code || r.Received(put) != i+2 || r.Metric(retried) != 1 {
+				t.Errorf("got %+v after %d requests, want %d after %d", got, r.Received(put), code, i+2)
+			}
 		}
-	}
+	})
 }
 
 func TestMaxAttemptsOfOneTurnsRetriesOff(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 1), withFlag(true), func(c *config.Configuration) {
-		c.Clusters[0].Balancer.Retry.MaxAttempts = 1
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 1), withFlag(true), func(c *config.Configuration) {
+			c.Clusters[0].Balancer.Retry.MaxAttempts = 1
+		})
+		r.Handle("PUT "+pods+"/a", fakeapi.Hangup(), respond(200, "{}"))
+		if got := r.Do("PUT", pods+"/a", named); got.Code != 502 {
+			t.Errorf("got %+v, want 502", got)
+		}
 	})
-	r.Handle("PUT "+pods+"/a", fakeapi.Hangup(), respond(200, "{}"))
-	if got := r.Do("PUT", pods+"/a", named); got.Code != 502 {
-		t.Errorf("got %+v, want 502", got)
-	}
 }

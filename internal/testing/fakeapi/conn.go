@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // Fault is something wrong with a server as a whole, below HTTP.
@@ -53,14 +55,18 @@ func (c *conn) Write(p []byte) (int, error) {
 
 // Close closes as the kernel does for a process that ends: FIN, without TLS'
 // close_notify.
-func (c *conn) Close() error {
-	var err error
+func (c *conn) Close() (err error) {
+	c.end(func(raw net.Conn) { err = raw.Close() })
+	return err
+}
+
+// end closes the connection with a func, unless it is closed already.
+func (c *conn) end(closeWith func(net.Conn)) {
 	c.once.Do(func() {
 		close(c.closed)
-		err = c.Conn.Close()
+		closeWith(c.Conn)
 		c.srv.forget(c)
 	})
-	return err
 }
 
 // CloseWrite is for the half-close of upgraded connections.
@@ -73,10 +79,7 @@ func (c *conn) CloseWrite() error {
 
 // reset closes with RST.
 func (c *conn) reset() {
-	if tcp, ok := c.Conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // fails only when it is closed already
-	}
-	_ = c.Close()
+	c.end(testnet.Reset)
 }
 
 // await blocks while one of the faults is on. It reports false when the

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // EgressProxy is what a kubeconfig's proxy-url names. It takes every host for 127.0.0.1.
@@ -22,17 +23,16 @@ type EgressProxy struct {
 	URL     *url.URL
 	CAPEM   []byte       // of its own CA, for the scheme https
 	Tunnels atomic.Int64 // how many were requested
+
+	dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // NewEgressProxy starts a proxy for the scheme http, https or socks5, which ends with the test. The
 // certificate of an https proxy is for the given names.
 func NewEgressProxy(t testing.TB, scheme string, names ...string) *EgressProxy {
 	t.Helper()
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatalf("fakeapi: %v", err)
-	}
-	p := &EgressProxy{URL: &url.URL{Scheme: scheme, Host: l.Addr().String()}}
+	l := testnet.Listen(t, "127.0.0.1:0")
+	p := &EgressProxy{URL: &url.URL{Scheme: scheme, Host: l.Addr().String()}, dial: testnet.Dialer(t)}
 	if scheme == "https" {
 		ca := pki.NewAuthority("egress-ca")
 		p.CAPEM = ca.PEM
@@ -80,7 +80,7 @@ func (p *EgressProxy) serve(ctx context.Context, client net.Conn) {
 		return
 	}
 	p.Tunnels.Add(1)
-	server, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+port)
+	server, err := p.dial(ctx, "tcp", "127.0.0.1:"+port)
 	if err != nil {
 		return
 	}

@@ -26,11 +26,13 @@ type h2 struct {
 	srv    *Server
 	conn   *conn
 	secure *tls.Conn
-	framer *http2.Framer // reads: serve's goroutine; writes: under wmu
+	framer *http2.Framer // reads: serve's goroutine; writes: under writing
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	wmu     sync.Mutex // one frame, or one header block, at a time
+	// writing is locked for one frame, or one header block, at a time. A fault may block the holder, and
+	// waiting for a sync.Mutex would then stop a simulated clock.
+	writing chan struct{}
 	encoder *hpack.Encoder
 	encoded bytes.Buffer
 
@@ -46,7 +48,7 @@ type h2 struct {
 }
 
 func newH2(s *Server, c *conn, secure *tls.Conn) *h2 {
-	h := &h2{srv: s, conn: c, secure: secure, framer: http2.NewFramer(secure, secure),
+	h := &h2{srv: s, conn: c, secure: secure, framer: http2.NewFramer(secure, secure), writing: make(chan struct{}, 1),
 		streams: map[uint32]*stream{}, window: 65535, initial: 65535, maxFrame: 16384}
 	h.framer.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
 	h.framer.SetMaxReadFrameSize(1 << 20)
@@ -97,8 +99,8 @@ func (h *h2) end() {
 }
 
 func (h *h2) write(f func() error) error {
-	h.wmu.Lock()
-	defer h.wmu.Unlock()
+	h.writing <- struct{}{}
+	defer func() { <-h.writing }()
 	return f()
 }
 

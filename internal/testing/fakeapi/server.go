@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/port"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // handshakeTimeout bounds a client that connects and sends nothing.
@@ -104,15 +105,15 @@ func New(t testing.TB, o Options) *Server {
 
 func (s *Server) listen(address string) {
 	s.t.Helper()
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		s.t.Fatalf("fakeapi: %v", err)
-	}
+	l := testnet.Listen(s.t, address)
 	s.mu.Lock()
 	s.listener, s.Addr = l, l.Addr().String()
 	s.mu.Unlock()
 	s.wg.Go(func() { s.accept(l) })
 }
+
+// Simulated reports whether the server is on the in-memory network of [testnet.Test].
+func (s *Server) Simulated() bool { return testnet.Simulated(s.t) }
 
 // Down is kill -9: the port refuses connections, and the open ones are reset.
 func (s *Server) Down() {

@@ -21,6 +21,9 @@ const (
 
 // Firewall is open until [Firewall.Set]. The zero value is ready.
 type Firewall struct {
+	// Dialer opens the connections. Default: a [net.Dialer].
+	Dialer func(ctx context.Context, network, address string) (net.Conn, error)
+
 	mu      sync.Mutex
 	rules   map[string]Rule
 	changed chan struct{}
@@ -53,11 +56,15 @@ func (f *Firewall) rule(address string) (Rule, <-chan struct{}) {
 
 // Dial is [net.Dialer.DialContext] behind the firewall.
 func (f *Firewall) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	dial := f.Dialer
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
 	for {
 		rule, changed := f.rule(address)
 		switch rule {
 		case Open:
-			c, err := new(net.Dialer).DialContext(ctx, network, address)
+			c, err := dial(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
@@ -71,7 +72,7 @@ func Configuration(servers []*fakeapi.Server) *config.Configuration {
 			},
 			Discovery:   config.Discovery{Mode: config.DiscoverNone, Interval: time.Second},
 			Balancer:    balancer.DefaultConfig(),
-			HealthCheck: patient(),
+			HealthCheck: healthChecks(servers[0]),
 			Streams:     config.DefaultCluster("", config.Connection{}).Streams,
 		}},
 		Listeners: []config.Listener{{
@@ -87,12 +88,13 @@ func Configuration(servers []*fakeapi.Server) *config.Configuration {
 	return cfg
 }
 
-// patient gives probes more time than the default: on a machine that runs other
-// tests too, an API server that answers late is not hung, and requests must not
-// move to another one.
-func patient() health.Config {
+// healthChecks returns the default health checks. On the real clock, probes get more time: on a machine that
+// runs other tests too, an API server that responds late is not hung, and requests must not move to another one.
+func healthChecks(s *fakeapi.Server) health.Config {
 	c := health.DefaultConfig()
-	c.Timeout = 15 * time.Second
+	if !s.Simulated() {
+		c.Timeout = 15 * time.Second
+	}
 	return c
 }
 
@@ -127,7 +129,7 @@ func StartWith(t testing.TB, servers []*fakeapi.Server, o daemon.Options, edit .
 	}
 	core, logs := observer.New(zap.DebugLevel)
 	o.Log, o.Version = zap.New(core), "v0-test"
-	d, err := daemon.New(cfg, o)
+	d, err := daemon.New(cfg, onTestNetwork(t, o))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +141,7 @@ func StartWith(t testing.TB, servers []*fakeapi.Server, o daemon.Options, edit .
 // NewDaemon builds a daemon that is stopped with the test.
 func NewDaemon(t testing.TB, cfg *config.Configuration) *daemon.Daemon {
 	t.Helper()
-	d, err := daemon.New(cfg, daemon.Options{})
+	d, err := daemon.New(cfg, onTestNetwork(t, daemon.Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,10 +149,18 @@ func NewDaemon(t testing.TB, cfg *config.Configuration) *daemon.Daemon {
 	return d
 }
 
+// onTestNetwork makes a daemon dial on the in-memory network, if the test has one.
+func onTestNetwork(t testing.TB, o daemon.Options) daemon.Options {
+	if o.Dial == nil && testnet.Simulated(t) {
+		o.Dial, o.Lookup = testnet.Dialer(t), testnet.Lookup
+	}
+	return o
+}
+
 // start starts the daemon and waits until all its servers are READY.
 func (r *Relay) start() {
 	r.T.Helper()
-	if err := r.Daemon.Start(r.T.Context()); err != nil {
+	if err := r.Daemon.Start(testnet.Context(r.T)); err != nil {
 		r.T.Fatal(err)
 	}
 	if addr := r.Daemon.Addr("proxy"); addr != nil {
@@ -179,7 +189,7 @@ func Stop(t testing.TB, d *daemon.Daemon) {
 
 // Of wraps a daemon, and stops it with the test.
 func Of(t testing.TB, d *daemon.Daemon, servers []*fakeapi.Server, logs *observer.ObservedLogs) *Relay {
-	transport := &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true}
+	transport := &http.Transport{DialContext: testnet.Dialer(t), MaxIdleConnsPerHost: 64, DisableCompression: true}
 	t.Cleanup(func() {
 		transport.CloseIdleConnections()
 		Stop(t, d)

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -33,10 +34,7 @@ type Front struct {
 
 // Serve serves a handler as a listener does, until the test ends.
 func Serve(t testing.TB, h http.Handler) Front {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testnet.Listen(t, "127.0.0.1:0")
 	s := &h1server.Server{Handler: h, HeadTimeout: time.Minute, IdleTimeout: time.Minute}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = s.Serve(l) })
@@ -55,10 +53,7 @@ func Serve(t testing.TB, h http.Handler) Front {
 // ClusterAt returns a cluster with one API server. serve is called with each connection to the
 // server, on a goroutine of its own.
 func ClusterAt(tb testing.TB, serve func(net.Conn)) *forward.Cluster {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
+	l := testnet.Listen(tb, "127.0.0.1:0")
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for {
@@ -76,7 +71,7 @@ func ClusterAt(tb testing.TB, serve func(net.Conn)) *forward.Cluster {
 		l.Close()
 		serving.Wait()
 	})
-	return ClusterOf(tb, new(net.Dialer).DialContext, l.Addr().String())
+	return ClusterOf(tb, testnet.Dialer(tb), l.Addr().String())
 }
 
 // ClusterOf returns a cluster whose API servers speak plain HTTP at the addresses.

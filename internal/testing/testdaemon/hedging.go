@@ -25,7 +25,7 @@ func (r *Relay) HangOne(answer http.Handler) (hung int, release func()) {
 }
 
 // HangOneAndAnswer is [Relay.HangOne] with another answer of the other servers. They wait until the
-// hung server has a read: on a busy machine, a hedge could otherwise win before that read is sent.
+// hung server has a read: on the real clock, a hedge could otherwise win before that read is sent.
 func (r *Relay) HangOneAndAnswer(late, others http.Handler) (hung int, release func()) {
 	arrived, released := make(chan struct{}), make(chan struct{})
 	arrive := sync.OnceFunc(func() { close(arrived) })

@@ -11,7 +11,7 @@ import (
 func (r *Relay) AwaitMetric(name, value string) {
 	r.T.Helper()
 	r.Await(name+" is "+value, func() bool {
-		resp, err := http.Get("http://" + r.Daemon.AdminAddr().String() + "/metrics")
+		resp, err := r.Client.Get("http://" + r.Daemon.AdminAddr().String() + "/metrics")
 		if err != nil {
 			r.T.Fatal(err)
 		}

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // PortForward is the path of an upgrade that the default filter accepts.
@@ -89,7 +89,7 @@ func MustJSON(t testing.TB, v any) []byte {
 // EchoThroughTunnel upgrades a connection, sends the bytes, and returns an error unless the
 // greeting and the same bytes come back.
 func EchoThroughTunnel(r *Relay, path, greeting string, sent []byte) error {
-	conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
+	conn, err := testnet.Dialer(r.T)(r.T.Context(), "tcp", strings.TrimPrefix(r.URL, "http://"))
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -40,6 +41,7 @@ const (
 type Streams struct {
 	T        testing.TB
 	URL      string
+	Client   *http.Client
 	History  *fakeapi.History
 	Servers  []*fakeapi.Server
 	Replicas []*fakeapi.Replica
@@ -48,15 +50,15 @@ type Streams struct {
 	Handler  *proxy.Handler
 
 	mu      sync.Mutex
-	resumes []string                   // guarded by mu
-	gaps    []time.Duration            // guarded by mu
-	dialed  []weak.Pointer[connection] // guarded by mu
+	resumes []string               // guarded by mu
+	gaps    []time.Duration        // guarded by mu
+	dialed  []func() (isHeld bool) // guarded by mu
 }
 
 // NewStreams serves the listener until the test ends.
 func NewStreams(t testing.TB, servers int) *Streams {
 	t.Helper()
-	s := &Streams{T: t, History: fakeapi.NewHistory(t)}
+	s := &Streams{T: t, Client: testnet.HTTPClient(t), History: fakeapi.NewHistory(t)}
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	var members []balancer.Member[*upstream.Upstream]
 	for range servers {
@@ -92,29 +94,40 @@ func NewStreams(t testing.TB, servers int) *Streams {
 	return s
 }
 
-// connection is a connection to an API server.
-type connection struct{ *net.TCPConn }
+// tcpConnection and memoryConnection wrap a connection, so that a weak pointer can refer to it.
+type (
+	tcpConnection    struct{ *net.TCPConn }
+	memoryConnection struct{ *testnet.Socket }
+)
 
 // Dial connects to an API server, and remembers the connection for [Streams.Held].
 func (s *Streams) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	conn, err := testnet.Dialer(s.T)(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{conn.(*net.TCPConn)}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		return remember(s, &tcpConnection{tcp}), nil
+	}
+	return remember(s, &memoryConnection{conn.(*testnet.Socket)}), nil
+}
+
+func remember[C any](s *Streams, c *C) *C {
+	pointer := weak.Make(c)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dialed = append(s.dialed, weak.Make(c))
-	return c, nil
+	s.dialed = append(s.dialed, func() bool { return pointer.Value() != nil })
+	return c
 }
 
 // Held returns how many connections to API servers are still referenced.
 func (s *Streams) Held() (n int) {
 	runtime.GC()
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, c := range s.dialed {
-		if c.Value() != nil {
+	dialed := s.dialed
+	s.mu.Unlock()
+	for _, isHeld := range dialed {
+		if isHeld() {
 			n++
 		}
 	}
@@ -129,11 +142,13 @@ func (withToken) Lease(context.Context) (*auth.Lease, error) { return auth.Calle
 // Open returns the body of a stream. A read that waits for a minute fails the test.
 func (s *Streams) Open(uri string) io.Reader {
 	s.T.Helper()
-	request, err := http.NewRequestWithContext(s.T.Context(), http.MethodGet, s.URL+uri, nil)
+	ctx, cancel := context.WithCancel(s.T.Context())
+	s.T.Cleanup(cancel)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+uri, nil)
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	resp, err := http.DefaultClient.Do(request)
+	resp, err := s.Client.Do(request)
 	if err != nil {
 		s.T.Fatal(err)
 	}
@@ -141,17 +156,18 @@ func (s *Streams) Open(uri string) io.Reader {
 	if resp.StatusCode != http.StatusOK {
 		s.T.Fatalf("status %d", resp.StatusCode)
 	}
-	return timedBody{s.T, resp.Body}
+	return timedBody{s.T, resp.Body, cancel}
 }
 
 // timedBody is a response body whose reads have a deadline.
 type timedBody struct {
-	t    testing.TB
-	body io.ReadCloser
+	t      testing.TB
+	body   io.Reader
+	cancel func()
 }
 
 func (b timedBody) Read(p []byte) (int, error) {
-	deadline := time.AfterFunc(time.Minute, func() { b.body.Close() })
+	deadline := time.AfterFunc(time.Minute, b.cancel)
 	n, err := b.body.Read(p)
 	if !deadline.Stop() {
 		b.t.Error("the stream has neither continued nor ended within a minute")

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
-	"net"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -25,6 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
@@ -57,6 +57,8 @@ type Shared struct {
 	T     testing.TB
 
 	Tracing *proxy.Tracing // an edit of the configuration may set it
+	// Options are the daemon's, apart from its log, version, configuration and tracing. An edit may set them too.
+	Options daemon.Options
 
 	mu   sync.Mutex
 	next func() (*config.Configuration, error) // what a reload loads; guarded by mu
@@ -107,15 +109,16 @@ func StartShared(t testing.TB, n int, edit ...func(*Shared, *config.Configuratio
 	r.next = func() (*config.Configuration, error) { return r.Base(), nil }
 	core, logs := observer.New(zap.DebugLevel)
 	cfg := r.Base()
-	d, err := daemon.New(cfg, daemon.Options{
-		Log: zap.New(core), Version: "v0-test", ConfigFile: r.File("kuberelay.yaml", "# of the test"), Tracing: r.Tracing,
-		Load: func() (*config.Configuration, error) {
-			r.mu.Lock()
-			load := r.next
-			r.mu.Unlock()
-			return load()
-		},
-	})
+	o := onTestNetwork(t, r.Options)
+	o.Log, o.Version, o.Tracing = zap.New(core), "v0-test", r.Tracing
+	o.ConfigFile = r.File("kuberelay.yaml", "# of the test")
+	o.Load = func() (*config.Configuration, error) {
+		r.mu.Lock()
+		load := r.next
+		r.mu.Unlock()
+		return load()
+	}
+	d, err := daemon.New(cfg, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +132,7 @@ func (r *Shared) share(cfg *config.Configuration) {
 	other := config.DefaultCluster("other", config.Connection{Load: func() (*rest.Config, error) {
 		return &rest.Config{Host: r.Other.URL, BearerToken: Token, TLSClientConfig: rest.TLSClientConfig{CAData: r.Other.CAPEM}}, nil
 	}})
-	other.Discovery.Mode, other.HealthCheck = config.DiscoverNone, patient()
+	other.Discovery.Mode, other.HealthCheck = config.DiscoverNone, healthChecks(r.Other)
 	cfg.Clusters = append(cfg.Clusters, other)
 	cfg.Credentials = []auth.CredentialConfig{
 		{Name: "broker", TokenFile: r.Path("broker")},
@@ -236,7 +239,7 @@ func (r *Shared) Reload(edit func(*config.Configuration)) {
 		edit(cfg)
 		return cfg, nil
 	})
-	if _, err := r.Daemon.Reload(r.T.Context()); err != nil {
+	if _, err := r.Daemon.Reload(testnet.Context(r.T)); err != nil {
 		r.T.Fatalf("reload: %v", err)
 	}
 }
@@ -245,7 +248,7 @@ func (r *Shared) Reload(edit func(*config.Configuration)) {
 func (r *Shared) Connect(listener string, certificate ...tls.Certificate) *Wire {
 	r.T.Helper()
 	addr := r.Daemon.Addr(listener)
-	conn, err := net.Dial(addr.Network(), addr.String())
+	conn, err := testnet.Dialer(r.T)(r.T.Context(), addr.Network(), addr.String())
 	if err != nil {
 		r.T.Fatal(err)
 	}

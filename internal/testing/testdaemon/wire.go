@@ -14,6 +14,8 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
 // WantStatus checks that an answer of kuberelay's own is a Kubernetes Status.
@@ -61,7 +63,7 @@ type Wire struct {
 func (r *Relay) Dial(t testing.TB) *Wire {
 	t.Helper()
 	addr := r.Daemon.Addr("proxy")
-	conn, err := net.Dial(addr.Network(), addr.String())
+	conn, err := testnet.Dialer(r.T)(t.Context(), addr.Network(), addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}

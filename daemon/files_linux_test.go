@@ -222,13 +222,6 @@ func suffer(t *testing.T, f keptFile, m mishap) {
 	}
 }
 
-func succeed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestAStateFileThatIsDeletedJustBeforeAStopIsWrittenAgain(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) { c.StateFile = r.Path("state") })

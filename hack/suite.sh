@@ -153,6 +153,9 @@ mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
 	go -C test/lab/systemd test -count=1 -tags=mutants ./deadlock
 	go test -count=1 -timeout=2h -v -tags=mutants,slow -run='^TestMutants' "$@" ./test/sim -args -mutants="${MUTANTS:-.}"
 	;;
+wiring) ## A test fails without each line of daemon that decides who is served.
+	go test -count=1 -timeout=30m -tags=mutants -parallel=16 "$@" ./test/wiring
+	;;
 
 ##@ Tools
 shrink) ## Reduce the failing world of a SEED to a minimal scenario file.

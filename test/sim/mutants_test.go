@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,9 +22,6 @@ var (
 	planting = flag.String("mutants", ".", "for TestMutants: the planted faults to look for, as a regular expression over their names")
 	keeping  = flag.String("keep", "", "for TestMutants: where to build the daemon with planted faults")
 )
-
-// plantedEnv names the fault that is switched on.
-const plantedEnv = "KUBERELAY_SIM_PLANTED"
 
 // A mutant is a planted fault.
 type mutant struct {
@@ -69,7 +65,7 @@ func goWithFaults(t *testing.T, verb string, args ...string) {
 	}
 	changes := overlay.New(root)
 	for _, m := range mutants {
-		if err := m.plant(changes); err != nil {
+		if err := changes.Plant(m.name, m.file, m.old, m.new); err != nil {
 			t.Errorf("%s: %v", m.name, err)
 		}
 	}
@@ -85,20 +81,6 @@ func goWithFaults(t *testing.T, verb string, args ...string) {
 	}
 }
 
-var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
-
-// plant adds the fault, and the switch to its package.
-func (m mutant) plant(changes *overlay.Overlay) error {
-	if err := changes.Replace(m.file, m.old, strings.ReplaceAll(m.new, "planted(@)", "planted("+strconv.Quote(m.name)+")")); err != nil {
-		return err
-	}
-	text, err := changes.Read(m.file)
-	changes.Add(filepath.Join(filepath.Dir(m.file), "planted.go"), fmt.Sprintf(
-		"%s\n\nimport \"os\"\n\nvar plantedFault = os.Getenv(%q)\n\nfunc planted(fault string) bool { return plantedFault == fault }\n",
-		packageClause.FindString(text), plantedEnv))
-	return err
-}
-
 // hunt runs seeds with the fault until one fails.
 func (m mutant) hunt(t *testing.T, program string) {
 	t.Helper()
@@ -111,7 +93,7 @@ func (m mutant) hunt(t *testing.T, program string) {
 	if offboarding {
 		command = exec.CommandContext(t.Context(), program, "-test.run=^TestOffboarding$", "-test.failfast", "-offboardings=100")
 	}
-	command.Env = append(os.Environ(), plantedEnv+"="+m.name, "GOMAXPROCS=1", "GOGC=400")
+	command.Env = append(os.Environ(), overlay.FaultEnv+"="+m.name, "GOMAXPROCS=1", "GOGC=400")
 	output, _ := command.CombinedOutput()                                           // fails, as it should
 	if n := strings.Count(string(output), byOracle); m.found == byOracle && n > 1 { // one may have another cause
 		fmt.Fprintf(os.Stderr, "found in %d of 100 worlds: %s\n", n, m.name)

@@ -1,5 +1,5 @@
 // Package overlay changes source files for one build, through go build -overlay. The
-// storm and the simulation plant faults with it; the files on disk stay as they are.
+// mutation tests plant faults with it; the files on disk stay as they are.
 package overlay
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -48,6 +49,39 @@ func (o *Overlay) Replace(file, old, replacement string) error {
 	}
 	o.Add(file, strings.Replace(content, old, replacement, 1))
 	return nil
+}
+
+// FaultEnv is the environment variable that names the planted fault that is switched on.
+const FaultEnv = "KUBERELAY_PLANTED"
+
+var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
+
+// switches is the file that [Overlay.Plant] adds to a package.
+const switches = `%s
+
+import "os"
+
+var plantedFault = os.Getenv(%q)
+
+func planted(fault string) bool { return plantedFault == fault }
+
+func plantedOr[T any](fault string, wrong, right T) T {
+	if planted(fault) {
+		return wrong
+	}
+	return right
+}
+`
+
+// Plant is [Overlay.Replace] for a fault with a switch, so that one build can have many. In the replacement,
+// planted(@) is true if [FaultEnv] names the fault, and plantedOr(@, wrong, right) then returns wrong.
+func (o *Overlay) Plant(fault, file, old, replacement string) error {
+	if err := o.Replace(file, old, strings.ReplaceAll(replacement, "(@", "("+strconv.Quote(fault))); err != nil {
+		return err
+	}
+	text, err := o.Read(file)
+	o.Add(filepath.Join(filepath.Dir(file), "planted.go"), fmt.Sprintf(switches, packageClause.FindString(text), FaultEnv))
+	return err
 }
 
 // Write puts the files into dir, and returns the path for go build -overlay.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -46,4 +47,21 @@ func read(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return string(raw)
+}
+
+func TestAPlantedFaultHasASwitch(t *testing.T) {
+	o := New(t.TempDir())
+	o.Add("p/a.go", "package p\n\nvar limit = 1\n")
+	if err := o.Plant("no limit", "p/a.go", "2", "0"); !errors.Is(err, ErrStale) {
+		t.Errorf("planting in a text that is gone: %v, want %v", err, ErrStale)
+	}
+	if err := o.Plant("no limit", "p/a.go", "1", "plantedOr(@, 0, 1)"); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := o.Read("p/a.go"); !strings.Contains(got, `plantedOr("no limit", 0, 1)`) {
+		t.Errorf("the source has become %q", got)
+	}
+	if got, _ := o.Read("p/planted.go"); !strings.HasPrefix(got, "package p\n") || !strings.Contains(got, FaultEnv) {
+		t.Errorf("the switch is %q", got)
+	}
 }

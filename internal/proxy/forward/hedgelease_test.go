@@ -57,6 +57,7 @@ func TestALateReadDoesNotWaitForACredential(t *testing.T) {
 			response.ServeHTTP(w, r)
 		}))
 		client := testnet.HTTPClient(t)
+		client.Timeout = time.Minute
 		resp, err := client.Get(s.URL + path)
 		if err != nil {
 			t.Fatal(err)

@@ -52,38 +52,37 @@ func TestWatchFlushesAtOnce(t *testing.T) {
 }
 
 // The server must see the end of a request that its client has abandoned.
+// This test needs a real socket, which the hangup poller watches.
 func TestAClientsDisconnectCancelsTheUpstreamRequest(t *testing.T) {
 	t.Parallel()
-	testnet.Test(t, func(t *testing.T) {
-		r := testdaemon.Start(t, testdaemon.Servers(t, 1))
-		w := r.Servers[0].Watch("/api/v1/pods", nil)
-		r.Handle("GET /api/v1/slow", fakeapi.Never())
-		for _, path := range []string{"/api/v1/pods?watch=true", "/api/v1/slow"} {
-			ctx, cancel := context.WithCancel(t.Context())
-			left := make(chan error, 1)
-			go func() {
-				req, err := http.NewRequestWithContext(ctx, "GET", r.URL+path, nil)
-				if err == nil {
-					var resp *http.Response
-					if resp, err = r.Client.Do(req); err == nil {
-						_, err = io.Copy(io.Discard, resp.Body)
-						resp.Body.Close()
-					}
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
+	w := r.Servers[0].Watch("/api/v1/pods", nil)
+	r.Handle("GET /api/v1/slow", fakeapi.Never())
+	for _, path := range []string{"/api/v1/pods?watch=true", "/api/v1/slow"} {
+		ctx, cancel := context.WithCancel(t.Context())
+		left := make(chan error, 1)
+		go func() {
+			req, err := http.NewRequestWithContext(ctx, "GET", r.URL+path, nil)
+			if err == nil {
+				var resp *http.Response
+				if resp, err = r.Client.Do(req); err == nil {
+					_, err = io.Copy(io.Discard, resp.Body)
+					resp.Body.Close()
 				}
-				left <- err
-			}()
-			pattern, _, _ := strings.Cut(path, "?")
-			r.Servers[0].Await("GET "+pattern, 1)
-			cancel()
-			begun := time.Now()
-			if err := <-left; err == nil {
-				t.Errorf("%s: the client's request ended without error", path)
 			}
-			r.Servers[0].AwaitDone("GET "+pattern, 1)
-			t.Logf("%s: the server knew %v after the client left", path, time.Since(begun))
+			left <- err
+		}()
+		pattern, _, _ := strings.Cut(path, "?")
+		r.Servers[0].Await("GET "+pattern, 1)
+		cancel()
+		begun := time.Now()
+		if err := <-left; err == nil {
+			t.Errorf("%s: the client's request ended without error", path)
 		}
-		w.Await(0)
-	})
+		r.Servers[0].AwaitDone("GET "+pattern, 1)
+		t.Logf("%s: the server knew %v after the client left", path, time.Since(begun))
+	}
+	w.Await(0)
 }
 
 // The client must not mistake a truncated response for a complete one.

@@ -180,6 +180,8 @@ func TestParityHTTP10(t *testing.T) {
 			t.Errorf("%d bytes with\n%s", len(got.Body), got.Head())
 		}
 		w.Ended()
+		// Keep-alive needs a length. Without this header, it is known only if the body arrives with the head.
+		r.Handle("GET /version", fakeapi.Respond(200, "fine", "Content-Length", "4"))
 		w = r.Dial(t)
 		w.Send(testdaemon.Lines("GET /version HTTP/1.0\nHost: localhost\nConnection: keep-alive"))
 		if got := w.Receive("GET"); got.Code != 200 || got.Header.Get("Connection") != "keep-alive" {

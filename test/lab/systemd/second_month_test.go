@@ -22,7 +22,8 @@ const patience = time.Minute
 func TestOperatingAService(t *testing.T) {
 	machines := setUpService(t)
 	hosts, first := machines[:3], machines[0]
-	first.run(`sed -i 's/^- name: "bob"$/&\n  limits: {requestsPerSecond: 1000, burst: 1000, maxInFlight: 500}/' ` + configFile)
+	// Reads start at a fixed rate, and pile up while a busy machine stalls. These limits admit all that a read's timeout allows.
+	first.run(`sed -i 's/^- name: "bob"$/&\n  limits: {requestsPerSecond: 1000, burst: 6000, maxInFlight: 6000}/' ` + configFile)
 	first.follow("kuberelay hosts update")
 	for _, h := range hosts {
 		h.awaitOutput("kuberelay reload", "client bob changed")

@@ -14,28 +14,44 @@ import (
 
 func TestServicesAndTheRelayAddressReachPeersAtOnce(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		nodes := startMesh(t, 3, func(_ *Config, o *Options) { o.Profile.PushPullInterval = time.Hour })
-		a, c := nodes[0], nodes[2]
+		wantAdvertised(t, 3, map[string]string{"one": "https://a:1", "two": "https://[::1]:2"}, map[string]string{"one": "https://b"}, nil)
+	})
+}
+
+// These services fill many packets, each of which goes to a random peer. With a second peer, about one
+// run in a hundred leaves a service to the next exchange of all facts.
+func TestTheMostServicesReachAPeerAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		many := map[string]string{}
 		for i := range wire.MaxServices {
 			many[fmt.Sprintf("%0128d", i)] = "https://" + strings.Repeat("h", wire.MaxURL-8)
 		}
-		for i, services := range []map[string]string{{"one": "https://a:1", "two": "https://[::1]:2"}, {"one": "https://b"}, many, nil} {
-			relay := fmt.Sprintf("10.0.0.1:%d", i+1)
-			a.Describe(Particulars{RelayAddress: relay})
-			if err := a.Advertise(services); err != nil {
-				t.Fatal(err)
-			}
-			within(t, 10*time.Second, "the hook has the services", func() bool {
-				told := slices.DeleteFunc(c.gotPeers(), func(p Peer) bool { return p.Name != a.name })
-				return len(told) > 0 && maps.Equal(told[len(told)-1].Services, services) && told[len(told)-1].RelayAddress == relay
-			})
-		}
+		a := wantAdvertised(t, 2, map[string]string{"one": "https://b"}, many, nil)
 		many["z"] = "https://z"
 		if err := a.Advertise(many); err == nil || !strings.Contains(err.Error(), `"z": at most 128`) {
 			t.Errorf("one service too many: %v", err)
 		}
 	})
+}
+
+// wantAdvertised starts a mesh, and returns its first node, which has advertised each set of services in
+// turn. The last node must learn of each without an exchange of all facts.
+func wantAdvertised(t *testing.T, size int, sets ...map[string]string) *node {
+	t.Helper()
+	nodes := startMesh(t, size, func(_ *Config, o *Options) { o.Profile.PushPullInterval = time.Hour })
+	first, last := nodes[0], nodes[size-1]
+	for i, services := range sets {
+		relay := fmt.Sprintf("10.0.0.1:%d", i+1)
+		first.Describe(Particulars{RelayAddress: relay})
+		if err := first.Advertise(services); err != nil {
+			t.Fatal(err)
+		}
+		within(t, 10*time.Second, "the hook has the services", func() bool {
+			told := slices.DeleteFunc(last.gotPeers(), func(p Peer) bool { return p.Name != first.name })
+			return len(told) > 0 && maps.Equal(told[len(told)-1].Services, services) && told[len(told)-1].RelayAddress == relay
+		})
+	}
+	return first
 }
 
 func TestInvalidAddressesAreNeitherSentNorAccepted(t *testing.T) {

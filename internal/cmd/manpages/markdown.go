@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"github.com/kuberelay/kuberelay/cli"
 )
 
@@ -16,14 +18,16 @@ This page is generated from the commands, and has the text of ` + "`kuberelay CO
 func reference(all []page) string {
 	var b strings.Builder
 	b.WriteString(referenceIntroduction)
+	shared := findSharedOptions(all)
 	for _, p := range all {
-		p.markdown(&b)
+		p.markdown(&b, shared)
 	}
+	shared.markdown(&b)
 	return b.String()
 }
 
 // markdown writes the page as a section. Its anchor is the page's name.
-func (p page) markdown(b *strings.Builder) {
+func (p page) markdown(b *strings.Builder, shared sharedOptions) {
 	fmt.Fprintf(b, "\n## %s\n", p.command)
 	codeBlock(b, p.help.Usage)
 	for paragraph := range strings.SplitSeq(p.help.Long, "\n\n") {
@@ -43,14 +47,27 @@ func (p page) markdown(b *strings.Builder) {
 	}
 	for _, g := range p.help.Options {
 		fmt.Fprintf(b, "\n%s:\n\n", markdownText(g.Heading))
+		var elsewhere []string
 		for _, f := range g.Flags {
-			fmt.Fprintf(b, "- `%s`: %s\n", cli.Option(f), markdownText(f.Usage))
+			if shared.has(f) {
+				elsewhere = append(elsewhere, "`--"+f.Name+"`")
+			} else {
+				b.WriteString(optionItem(f))
+			}
+		}
+		if len(elsewhere) > 0 {
+			fmt.Fprintf(b, "- %s: See [Shared options](#shared-options).\n", strings.Join(elsewhere, ", "))
 		}
 	}
 	if p.help.Examples != "" {
 		b.WriteString("\nExamples:\n")
 		codeBlock(b, p.help.Examples)
 	}
+}
+
+// optionItem returns a flag's line in a list.
+func optionItem(f *pflag.Flag) string {
+	return fmt.Sprintf("- `%s`: %s\n", cli.Option(f), markdownText(f.Usage))
 }
 
 func codeBlock(b *strings.Builder, text string) {

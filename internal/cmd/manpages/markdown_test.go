@@ -37,7 +37,7 @@ func TestASectionOfAHelp(t *testing.T) {
 		Commands: []*cobra.Command{fast, {Use: "help"}},
 		Options:  []cli.OptionGroup{{Heading: "Gears", Flags: []*pflag.Flag{flags.Lookup("gear")}}},
 		Usage:    "drive PLACE [-r]",
-	}}.markdown(&got)
+	}}.markdown(&got, nil)
 	want := strings.Join([]string{
 		"\n## drive",
 		"```\ndrive PLACE [-r]\n```",
@@ -51,5 +51,27 @@ func TestASectionOfAHelp(t *testing.T) {
 	}, "\n\n")
 	if diff := cmp.Diff(want, got.String()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestASharedGroupOfOptionsIsPrintedOnce(t *testing.T) {
+	command := func(name, speed string) page {
+		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+		flags.String("from", "", "The start.")
+		flags.String("to", "", "The end.")
+		flags.String("speed", speed, "The speed.")
+		group := cli.OptionGroup{Heading: "Options", Flags: []*pflag.Flag{flags.Lookup("from"), flags.Lookup("speed"), flags.Lookup("to")}}
+		return page{command: "kuberelay " + name, help: cli.Help{Options: []cli.OptionGroup{group}}}
+	}
+	got := reference([]page{command("drive", "50"), command("walk", "5")})
+	for text, want := range map[string]int{
+		"- `--speed='50'`: The speed.\n- `--from`, `--to`: See [Shared options](#shared-options).\n":      1,
+		"- `--speed='5'`: The speed.\n- `--from`, `--to`: See [Shared options](#shared-options).\n":       1,
+		"## Shared options\n\nFor `drive`, `walk`:\n\n- `--from=''`: The start.\n- `--to=''`: The end.\n": 1,
+		"The start.": 1,
+	} {
+		if n := strings.Count(got, text); n != want {
+			t.Errorf("%q occurs %d times, want %d, in:\n%s", text, n, want, got)
+		}
 	}
 }

@@ -24,7 +24,7 @@ type CertificateStatus struct {
 	Kind      string    `json:"kind"`
 	Name      string    `json:"name,omitempty"`
 	ExpiresAt time.Time `json:"expiresAt"`
-	DueAt     time.Time `json:"dueAt,omitzero"` // when it is due for renewal; absent up to v0.13.0
+	DueAt     time.Time `json:"dueAt,omitzero"` // when it is due for renewal
 }
 
 // expiries reads the certificates and credentials at each scrape.

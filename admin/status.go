@@ -100,9 +100,9 @@ type ClusterStatus struct {
 	// Failover says in a sentence between how many servers requests can fail over, or why there is
 	// only one and what to do. It is empty until that is known, and while no server works.
 	Failover string `json:"failover,omitempty"`
-	// HasFailover says the same for programs. It is absent while Failover is empty, and up to v0.12.0.
+	// HasFailover says the same for programs. It is absent while Failover is empty.
 	HasFailover *bool `json:"hasFailover,omitempty"`
-	// FailoverLost is true if a server has failed, and at most one is usable. It is absent while Failover is empty, and up to v0.13.0.
+	// FailoverLost is true if a server has failed, and at most one is usable. It is absent while Failover is empty.
 	FailoverLost *bool `json:"failoverLost,omitempty"`
 	// ViaHosts is true if the upstreams are kuberelay hosts instead of API servers.
 	ViaHosts bool `json:"viaHosts,omitempty"`
@@ -133,7 +133,7 @@ type UpstreamStatus struct {
 	State       string    `json:"state"`              // the health check result: READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
 	Since       time.Time `json:"since,omitzero"`     // when it entered that state
 	Reason      string    `json:"reason,omitempty"`   // why it is in that state
-	Cause       string    `json:"cause,omitempty"`    // the kind of reason, such as closed-port or host-drained; absent if nothing is wrong, and up to v0.12.0
+	Cause       string    `json:"cause,omitempty"`    // the kind of reason, such as closed-port or host-drained; absent if nothing is wrong
 	Breaker     string    `json:"breaker"`            // its circuit breaker: closed while requests succeed, open after failures, half-open during a trial
 	Draining    bool      `json:"draining,omitempty"` // an operator has drained it
 	InFlight    int64     `json:"inFlight"`           // requests in flight, excluding streams

@@ -33,7 +33,7 @@ type ReloadStatus struct {
 	OK    bool      `json:"ok"`
 	Error string    `json:"error,omitempty"` // one problem on each line
 
-	// NeedsRestart is true if only a restart applies the rejected file. It is absent after a success, and up to v0.12.0.
+	// NeedsRestart is true if only a restart applies the rejected file. It is absent after a success.
 	NeedsRestart *bool `json:"needsRestart,omitempty"`
 }
 
@@ -61,7 +61,7 @@ type CredentialStatus struct {
 	Name      string    `json:"name"`
 	ExpiresAt time.Time `json:"expiresAt,omitzero"` // absent if it never expires, or if that is unknown
 	Error     string    `json:"error,omitempty"`    // why it cannot be obtained or renewed, or is not accepted
-	Cause     string    `json:"cause,omitempty"`    // the kind of error, such as credential-refused; absent up to v0.12.0
+	Cause     string    `json:"cause,omitempty"`    // the kind of error, such as credential-refused
 	Cluster   string    `json:"cluster,omitempty"`  // the cluster whose kubeconfig has it; absent for a configured credential
 	Refused   bool      `json:"refused,omitempty"`  // a cluster refuses clients' requests with it; Error names the clusters
 	FromFile  bool      `json:"fromFile,omitempty"` // it expires, and kuberelay does not renew it

@@ -186,8 +186,9 @@ type Cluster struct {
 	Connection Connection `yaml:"-" json:"-"`
 
 	// Servers lists additional API servers, as https://HOST[:PORT]. The kubeconfig's server is
-	// always included, and duplicates are ignored. List at least one so that kuberelay can start
-	// while the kubeconfig's server is down.
+	// always included, and duplicates are ignored. List at least one if kuberelay must be able to
+	// start for the first time while the kubeconfig's server is down. Later starts also use the
+	// servers that it has discovered.
 	Servers []string `yaml:"servers" synonym:"upstreams"`
 
 	// Discovery configures the automatic discovery of API servers.

@@ -10,6 +10,7 @@ lack() { missing "hosts with systemd cannot be tested here: $*"; }
 have debootstrap debootstrap || lack "debootstrap is not installed"
 have systemd-nspawn systemd-container || lack "systemd-nspawn is not installed"
 have ip iproute2 || lack "ip is not installed"
+provide_prometheus || lack "prometheus is not installed"
 unshare --mount --net --pid --fork mount -t tmpfs tmpfs /mnt 2>/dev/null || lack "root may not make namespaces and mounts"
 
 cd test/lab/systemd

@@ -39,14 +39,21 @@ func TestLinksResolve(t *testing.T) {
 // People follow these links from binaries and alert rules that are already installed.
 func TestAnchorsThatReleasesPrintStay(t *testing.T) {
 	for _, target := range []string{
+		"docs/certificates.md#rotate-a-compromised-ca",
+		"docs/certificates.md#what-expires",
 		"docs/changes.md#back-up-and-restore",
+		"docs/changes.md#reconnect-a-rebuilt-or-moved-cluster",
 		"docs/changes.md#recover-from-a-killed-command",
+		"docs/hosts.md#add-hosts-to-a-single-host-installation",
 		"docs/hosts.md#remove-a-host",
+		"docs/identity.md#gateways-that-drop-impersonation",
 		"docs/install.md#pass-secrets-as-systemd-credentials",
 		"docs/install.md#socket-activation",
 		"docs/install.md#use-an-egress-proxy",
+		"docs/install.md#verify-a-release",
 		"docs/one-name.md#in-a-cluster",
 		"docs/operate.md#what-expires-or-grows",
+		"docs/revoke.md#revoke-a-stolen-certificate",
 	} {
 		if !resolves(os.DirFS(root), map[string][]string{}, target) {
 			t.Errorf("there is no %s", target)

@@ -38,9 +38,11 @@ func recordShell(host *testdaemon.Shared, output string) string {
 func TestTheManualsRecipeForAnArchive(t *testing.T) {
 	needProgram(t, "rsync")
 	needProgram(t, "rrsync")
-	manual, err := os.ReadFile("../../docs/archive.md")
+	manual, err := os.ReadFile("../../docs/recordings.md")
 	check(t, err)
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(manual), -1)
+	_, section, _ := strings.Cut(string(manual), "## Archive audit logs and recordings\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
 	if len(blocks) != 2 {
 		t.Fatalf("%d blocks, want the script and its use", len(blocks))
 	}

@@ -62,7 +62,7 @@
 //     and be slow, paused or away for up to 40 s.
 //
 // Faults depend on the time alone, and limits leave room for kuberelay's own requests. Three waits do
-// not count, and docs/http.md and docs/failover.md state them as limits: in the queue at a limit on
+// not count, and ADR 0003 and docs/discovery.md state them as limits: in the queue at a limit on
 // connections, to reconnect over a slow path just after all connections were lost, and a write's for
 // the cluster's UID. A call is not judged if it only just escaped a fault, if its fate depended on
 // the address that it happened to use, or if it took longer than the minute that an API server allows.
@@ -74,7 +74,7 @@
 // Each seed also has a world with two clients of a shared listener, behind a link of limited rate. Directly,
 // each has its own connection. One client downloads a list, starts an informer, stops reading, gives up on slow
 // writes or has a refused credential. The network may have a gap during a download, and a load balancer's backend
-// may respond only to pings. docs/http.md states what is excused there.
+// may respond only to pings. ADR 0003 states what is excused there.
 //
 // Other tests in such worlds check that an idle proxy sends at most one request a minute and still
 // avoids a frozen server, and that a 429 never raises kuberelay's own traffic.

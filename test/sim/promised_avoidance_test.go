@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
-// These tests check "When clients return" and "When a server is FAILING" in docs/how-failover-works.md,
+// These tests check "Steering" and "Load balancing" in docs/how-failover-works.md,
 // and the thresholds of ADR 0047.
 
 func TestPromisedAProxyFailsBackAfter10Minutes(t *testing.T) {

@@ -8,7 +8,7 @@
 //
 // The tests of kuberelay login follow docs/login.md in the same way. Their
 // issuer is the npm package oidc-provider, and one login runs in Chromium.
-// TestClientsOfATeam follows docs/teams.md on two clusters and two hosts, and
+// TestClientsOfATeam follows docs/login.md on two clusters and two hosts, and
 // checks by the audit logs that five clients reach only their context's cluster.
 // TestClientsOfATeamBehindOneName puts HAProxy and nginx in front of such hosts.
 //

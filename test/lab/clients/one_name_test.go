@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// TestClientsOfATeamBehindOneName follows docs/teams.md and docs/one-name.md, with HAProxy and nginx
+// TestClientsOfATeamBehindOneName follows docs/login.md and docs/one-name.md, with HAProxy and nginx
 // at the shared name. Each of the two hosts is stopped in turn.
 func TestClientsOfATeamBehindOneName(t *testing.T) {
 	long(t)

@@ -51,7 +51,7 @@ config.load_kube_config(context='$C')
 client.CoreV1Api().create_namespaced_config_map('$NS', {'metadata': {'name': 'python'}})"`,
 }
 
-// TestClientsOfATeam follows docs/teams.md with two clusters, two hosts and an issuer. A person in two
+// TestClientsOfATeam follows docs/login.md with two clusters, two hosts and an issuer. A person in two
 // groups then writes to each cluster with each client, and the audit logs show where that has arrived.
 func TestClientsOfATeam(t *testing.T) {
 	install(t, "helm")
@@ -124,11 +124,12 @@ kuberelay doctor --context=$C`)
 	person.run("kubectl --context=prod -n for-prod create configmap at-night")
 }
 
-// teamCommands returns the operator's commands in docs/teams.md, at most ten, and the person's one.
+// teamCommands returns the operator's commands in docs/login.md, at most ten, and the person's one.
 func teamCommands(t *testing.T, names *strings.Replacer) (operator, person string) {
 	t.Helper()
 	var blocks []string
-	for _, groups := range code.FindAllStringSubmatch(read(t, "../../../docs/teams.md"), -1) {
+	setup, _, _ := strings.Cut(read(t, "../../../docs/login.md"), "### Share one kubeconfig instead")
+	for _, groups := range code.FindAllStringSubmatch(setup, -1) {
 		if groups[1] != "" {
 			blocks = append(blocks, names.Replace(strings.ReplaceAll(groups[1], "\\\n", "")))
 		}

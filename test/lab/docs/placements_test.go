@@ -15,6 +15,8 @@ type placement struct {
 
 // placements are the tasks that begin with an existing installation. They apply in this order.
 var placements = []placement{
+	{tutorialPage, "2. Set up the first host", service, "Add a host"},
+	{tutorialPage, "3. Add the second host", service, "Add a host"},
 	{certificatesPage, "Renew a stored credential", usersPage, "Remove a user"},
 	{usersPage, "Impersonate a user", usersPage, ""},
 	{usersPage, "Add a user with a certificate", service, "Update other hosts"},
@@ -33,6 +35,7 @@ var placements = []placement{
 const (
 	certificatesPage = "docs/certificates.md"
 	revokePage       = "docs/revoke.md"
+	tutorialPage     = "docs/tutorial.md"
 )
 
 // apply moves the section's blocks from one of the documents to another.

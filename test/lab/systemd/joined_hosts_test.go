@@ -93,7 +93,9 @@ func newMachine(t *testing.T, i int) *host {
 func setUpThreeHosts(hosts []*host) {
 	first := hosts[0]
 	first.becomeAdministrator()
-	first.follow(recipe(first.t, "hosts.md", "Set up three hosts")...)
+	first.follow(recipe(first.t, "tutorial.md", "2. Set up the first host")...)
+	first.follow(recipe(first.t, "tutorial.md", "3. Add the second host")...)
+	first.follow(recipe(first.t, "hosts.md", "Add a host")...)
 	first.writeKubeconfig("/admin.kubeconfig", cluster.Token("admin"))
 	awaitService(hosts)
 }

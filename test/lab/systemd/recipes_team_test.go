@@ -36,7 +36,7 @@ func TestRecipesForATeam(t *testing.T) {
 		first.awaitOutput("kubectl --server=https://"+h.dnsName()+":8443 --certificate-authority=/etc/kuberelay/authority.crt --token="+token+" auth whoami", "ann@example.org")
 	}
 
-	first.follow(recipe(t, "teams.md", "Set up the first cluster")...)
+	first.follow(recipe(t, "login.md", "Set up the first cluster")...)
 	for _, h := range hosts {
 		wantServing(h)
 	}

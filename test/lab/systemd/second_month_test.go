@@ -107,9 +107,9 @@ func secretsGivenAway(l *laptop, hosts []*host) {
 	h.followAdvice()
 	h.run("systemctl stop kuberelay")
 	h.followAdvice() // systemctl start
-	h.run("sed -i 's/:9801/:9802/' " + configFile + " && kuberelay reload")
+	h.run("sed -i 's/:9801/:9803/' " + configFile + " && kuberelay reload")
 	h.followAdvice() // systemctl restart
-	h.run("curl -s http://127.0.0.1:9802/healthz && sed -i 's/:9802/:9801/' " + configFile + " && systemctl restart kuberelay")
+	h.run("curl -s http://127.0.0.1:9803/healthz && sed -i 's/:9803/:9801/' " + configFile + " && systemctl restart kuberelay")
 	awaitHealth(hosts)
 	l.awaitHosts(hosts)
 }

@@ -1,5 +1,5 @@
 // Package stacked compares kuberelay with HAProxy on a control plane with stacked etcd, and prints the
-// table of docs/compare.md. Each front meets each incident in a run of its own, because a second prober
+// table of docs/performance.md. Each front meets each incident in a run of its own, because a second prober
 // changes how an API server without etcd responds to /readyz. The tests need root:
 //
 //	make suite NAME=stacked                               # every incident

@@ -81,7 +81,7 @@ var mutants = []mutant{
 	// Identities.
 	{
 		"a revoked client can go on calling",
-		"internal/proxy/admission/access.go", "if len(a.Revoked) == 0 {", "if len(a.Revoked) == 0 || planted(@) {",
+		"internal/proxy/admission/access.go", "return found && (until", "return found && !planted(@) && (until",
 		"request without a right",
 	},
 	{
@@ -179,7 +179,7 @@ var mutants = []mutant{
 	},
 	{
 		"requests overflow from a busy server to one that lags",
-		"balancer/sticky.go", "\treturn to\n", "\tif planted(@) && to.inFlight.Load() > 0 {\n\t\treturn p.lessLoaded(c, false, now)\n\t}\n\treturn to\n",
+		"balancer/sticky.go", "\treturn m.to\n", "\tif planted(@) && m.to.inFlight.Load() > 0 {\n\t\treturn p.lessLoaded(c, false, now)\n\t}\n\treturn m.to\n",
 		"one client, one view",
 	},
 	{

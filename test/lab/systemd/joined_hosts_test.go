@@ -196,7 +196,7 @@ func (h *host) downgrade(peer *host) {
 	} else {
 		h.installRelease(previousRelease)
 	}
-	h.run(fmt.Sprintf(`sed -i -e '/^installation:/d; /^hostFile:/d; /^defaultLimits:/d; s/{host}/%[1]s/; s/{address}/%[2]s/' -e 's/^gossip:$/&\n  nodeName: %[1]s\n  peers: [%[3]s]/' %[4]s`,
+	h.run(fmt.Sprintf(`sed -i -e '/^installation:/d; /^hostFile:/d; /^defaultLimits:/d; s/metricsAddress: [^,]*, //; s/{host}/%[1]s/; s/{address}/%[2]s/' -e 's/^gossip:$/&\n  nodeName: %[1]s\n  peers: [%[3]s]/' %[4]s`,
 		h.dnsName(), h.address, peer.address, configFile))
 	if _, err := h.try("kuberelay help hosts"); err == nil {
 		t.Fatalf("the host does not run %s", previousRelease)

@@ -114,7 +114,8 @@ func TestSlowLookupDelaysNoOtherPeer(t *testing.T) {
 		seeds := []string{"10.0.0.1:1", "slow.example.org", "_slow._tcp.example.org", "exec:" + script(t, "echo 10.0.0.2:1")}
 		f, _ := search(t, sluggish{}, zap.NewNop(), seeds, "10.0.0.1:1", "10.0.0.2:1")
 		time.Sleep(time.Second)
-		if got := f.alive(); got != "[10.0.0.1:1 10.0.0.2:1]" {
+		// Both lookups end at the same simulated time, so either peer may come first.
+		if got := f.alive(); got != "[10.0.0.1:1 10.0.0.2:1]" && got != "[10.0.0.2:1 10.0.0.1:1]" {
 			t.Errorf("after a second, %s are found", got)
 		}
 		// Nor a peer that was lost.

@@ -121,7 +121,7 @@ func (r released) client(h teamHost, kubeconfig string) *rest.Config {
 func TestADirectoryOfAnEarlierReleaseStillWorks(t *testing.T) {
 	for version, ca := range map[string]string{
 		"v0.5.0": "0e052842", "v0.6.0": "1e87110a", "v0.7.0": "8afe5c66", "v0.8.0": "fefe5c0b", "v0.9.0": "c5a2ffbe",
-		"v0.10.0": "159df091", "v0.11.0": "3169d49f", "v0.12.0": "0b5d424b", "v0.13.0": "9c48a760",
+		"v0.10.0": "159df091", "v0.11.0": "3169d49f", "v0.12.0": "0b5d424b", "v0.13.0": "9c48a760", "v0.14.0": "a3ee1402",
 	} {
 		t.Run(version, released{version, "testdata/" + version, ca}.stillWorks)
 	}

@@ -13,7 +13,7 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 		t.Skip("builds another release: set KUBERELAY_E2E_LONG=1")
 	}
 	t.Parallel()
-	earlier := release(t, "v0.13.0")
+	earlier := release(t, "v0.14.0")
 	withoutLatency := release(t, "v0.11.0") // the last release that neither reports nor shows it
 	for name, programs := range map[string]struct {
 		proxy string

@@ -10,7 +10,7 @@ import (
 
 // v0.3.0 is the first release that has kuberelay join.
 func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
-	for _, version := range []string{"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0", "v0.10.0", "v0.11.0", "v0.12.0", "v0.13.0"} {
+	for _, version := range []string{"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0", "v0.10.0", "v0.11.0", "v0.12.0", "v0.13.0", "v0.14.0"} {
 		t.Run(version, func(t *testing.T) { upgradeFrom(t, version) })
 	}
 }

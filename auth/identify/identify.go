@@ -23,12 +23,22 @@ import (
 // Identify waits only while an issuer's keys are being fetched, or while the system's user database
 // is asked for the peer's name or groups. It waits no longer than ctx allows.
 func (d *Directory) Identify(ctx context.Context, r *http.Request, p *Peer, accepted Accepted) (Identity, error) {
+	identity, err := d.IdentifyPresented(ctx, r, p, accepted)
+	if err != nil {
+		return Identity{}, err
+	}
+	return identity, nil
+}
+
+// IdentifyPresented is like [Directory.Identify]. But if it refuses a credential that belongs to no client, it also
+// returns an Identity with only that credential, so that the caller can tell whether it is revoked.
+func (d *Directory) IdentifyPresented(ctx context.Context, r *http.Request, p *Peer, accepted Accepted) (Identity, error) {
 	if p == nil {
 		p = &Peer{Loopback: true}
 	}
 	a := authentication{d: d, now: d.now()}
 	if refusal := a.gather(ctx, r, p, accepted); refusal != nil {
-		return Identity{}, refusal
+		return Identity{credentials: [maxCredentials]credential{a.unmatched}}, refusal
 	}
 	if a.count == 0 {
 		return Identity{}, noCredential(p, accepted)
@@ -41,10 +51,11 @@ func (d *Directory) Identify(ctx context.Context, r *http.Request, p *Peer, acce
 
 // authentication collects and verifies the credentials of one request.
 type authentication struct {
-	d        *Directory
-	now      time.Time
-	identity Identity
-	count    int
+	d         *Directory
+	now       time.Time
+	identity  Identity
+	count     int
+	unmatched credential // the credential that was refused because no client has it
 }
 
 func (a *authentication) gather(ctx context.Context, r *http.Request, p *Peer, accepted Accepted) *Refusal {
@@ -139,6 +150,7 @@ func (a *authentication) token(ctx context.Context, token string, p *Peer, accep
 	}
 	verified, refusal := a.d.idToken(ctx, token, sum, accepted)
 	if refusal != nil {
+		a.unmatched = &tokenEntry{sum: sum} // it may be a token that is no longer configured
 		return refusal
 	}
 	return a.add(verified)
@@ -171,6 +183,9 @@ func (a *authentication) mintedToken(ctx context.Context, token string, p *Peer,
 func (a *authentication) add(e credential) *Refusal {
 	who, expires, refusal := e.resolve(a.d, a.now, "")
 	if refusal != nil {
+		if refusal.Reason == ReasonUnknownClient {
+			a.unmatched = e
+		}
 		return refusal
 	}
 	if a.count > 0 && who != a.identity.subject() {

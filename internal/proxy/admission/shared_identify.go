@@ -75,9 +75,14 @@ func (in *incoming) authenticate(accepted identify.Accepted) (*Client, bool) {
 
 // verifyCredentials sets the request's identity, or responds 401.
 func (in *incoming) verifyCredentials(accepted identify.Accepted) bool {
-	identity, err := in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
+	identity, err := in.access.Directory.IdentifyPresented(in.r.Context(), in.r, in.peer, accepted)
 	if err != nil && in.advance() { // the caller's name may have been resolved while the request waited
-		identity, err = in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
+		identity, err = in.access.Directory.IdentifyPresented(in.r.Context(), in.r, in.peer, accepted)
+	}
+	// A proxy would leave a host that calls a revoked credential unknown, for one that has missed the revocation.
+	if err != nil && in.access.revoked(&identity, in.start) {
+		in.denyRevoked(&identity)
+		return false
 	}
 	if err != nil {
 		if in.r.Context().Err() == nil { // otherwise the client has left, and the directory is not at fault
@@ -97,8 +102,7 @@ func (in *incoming) verifyCredentials(accepted identify.Accepted) bool {
 func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
 	client := in.access.client(in.identity)
 	if client == nil || revoked {
-		in.annotations = append(in.annotations, in.access.revocationsAnnotation(in.identity, in.start))
-		in.deny(admin.DeniedRevoked, answer.Unauthenticated(errRevoked))
+		in.denyRevoked(in.identity)
 		return nil, false
 	}
 	if err := in.identity.Withdrawn(in.start); err != nil {
@@ -109,6 +113,11 @@ func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
 		stream.Identified() // the client's HTTP/2 connection may have many requests from now on
 	}
 	return client, true
+}
+
+func (in *incoming) denyRevoked(identity *identify.Identity) {
+	in.annotations = append(in.annotations, in.access.revocationsAnnotation(identity, in.start))
+	in.deny(admin.DeniedRevoked, answer.Unauthenticated(errRevoked))
 }
 
 // advance moves the request to the current generation, if that generation has a different directory and

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
@@ -186,4 +187,21 @@ func TestSharedARevokedClientLosesItsConnection(t *testing.T) {
 		t.Errorf("answer %d, want 401", got.Code)
 	}
 	w.Ended()
+}
+
+// A proxy leaves a host that does not know its user, and could find one that has missed the revocation.
+func TestSharedARevokedTokenIsCalledRevokedWithoutItsClient(t *testing.T) {
+	t.Parallel()
+	r := testdaemon.StartShared(t, 1)
+	r.Revoke("alice")
+	r.Reload(func(c *config.Configuration) {
+		c.Clients = slices.DeleteFunc(c.Clients, func(c config.Client) bool { return c.Name == "alice" })
+	})
+	for token, want := range map[string]bool{testdaemon.AliceToken: true, "unknown": false} {
+		w := r.Dial(t)
+		w.Send(testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(token)))
+		if got := w.Receive("GET"); got.Code != 401 || strings.Contains(got.Body, hosts.RevokedMessage) != want {
+			t.Errorf("%d %s; revoked: want %t", got.Code, got.Body, want)
+		}
+	}
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -11,7 +10,7 @@ import (
 
 // receiveBundle reads a whole bundle from a file or, for "-", from standard input. A pipe may never deliver
 // it, so call this before taking a lock or catching signals.
-func receiveBundle(name string) (_ io.Reader, err error) {
+func receiveBundle(name string) (_ []byte, err error) {
 	f := os.Stdin
 	if name != "-" {
 		if f, err = os.Open(name); err != nil {
@@ -23,5 +22,5 @@ func receiveBundle(name string) (_ io.Reader, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the bundle: %w", err)
 	}
-	return bytes.NewReader(text), nil
+	return text, nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-const certificatesLong = `List the client certificates that this host has issued to users. You can pass
+const certificatesLong = `List the client certificates that kuberelay has issued to users. You can pass
 their names to "kuberelay revoke". To revoke all certificates of a user, and
 issue a new one, use "kuberelay users reissue".
 
@@ -39,7 +38,8 @@ Each certificate is in one of these states:
   unknown          Accepted unless revoked; revocations could not be checked.
 
 The records are in the directory "certificates" next to the configuration file.
-They contain no private keys. Deleting a record does not revoke the certificate.`
+They contain no private keys. Deleting a record does not revoke the certificate.
+A host without the CA key has a copy, as of its last update.`
 
 func newCertificates(s streams) *cobra.Command {
 	var file, client, output string
@@ -71,6 +71,9 @@ COMMAND --client=alice`,
 				fmt.Fprintf(s.err, "No certificate is on record. %s\n", unrecordedHint(file))
 			case slices.ContainsFunc(all, func(c issued.Certificate) bool { return c.State == issued.Unknown }):
 				fmt.Fprintln(s.err, "warning: cannot learn from the running process which certificates are revoked: see kuberelay status")
+			}
+			if warning := issued.CopyWarning(filepath.Dir(file)); warning != "" && len(all) > 0 {
+				printWarnings(s, []string{warning})
 			}
 			printWarnings(s, lostStateWarnings(cfg, file))
 			return errors.Join(writeCertificates(s.out, all, output), readErr)
@@ -122,8 +125,11 @@ func recordedCertificates(ctx context.Context, cfg *config.Configuration, file s
 
 // unrecordedHint says where to look for certificates that this host has no record of.
 func unrecordedHint(file string) string {
-	if _, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil {
-		return "The record is on the host that has the CA key: run kuberelay certificates there."
+	if lacksCAKey(file) {
+		return "The whole record is on the host with the CA key: run kuberelay certificates there."
+	}
+	if warning := issued.CopyWarning(filepath.Dir(file)); warning != "" {
+		return "Note that " + warning + "; the audit log, if there is one, names those that were used."
 	}
 	return "Certificates from earlier releases and from other CAs are not recorded; the audit log, if there is one, names those that were used."
 }
@@ -185,7 +191,7 @@ func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted admin.
 	switch _, err := commonNameOf(cfg, client); {
 	case len(all) > 0:
 		text = "\nThese certificates work " + again + ". If one was stolen, revoke it for good with kuberelay revoke NAME" + c.flags(cmd) + ".\n" + certificatesTable(all)
-	case recorded > 0:
+	case recorded > 0 && !lacksCAKey(file):
 		text = "\nThis makes no certificate on record valid again on this host.\n"
 	case err == nil:
 		text = "\nAny certificate of this client works " + again + ", unless it is revoked by its own name. " + unrecordedHint(file) + "\n"

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cli/serviceunit"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
@@ -116,7 +119,7 @@ func check(s streams, file string, fileOnly bool) error {
 	}
 	warnings := cfg.Warnings(time.Now())
 	if !fileOnly {
-		warnings = slices.Concat(lostStateWarnings(cfg, file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
+		warnings = slices.Concat(lostStateWarnings(cfg, file), historyWarnings(file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
 			cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg), serviceunit.Warnings(cfg, file))
 	}
 	printWarnings(s, warnings)
@@ -128,6 +131,14 @@ func check(s streams, file string, fileOnly bool) error {
 		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
 		message.Count(len(cfg.Listeners), "listener"), but)
 	return err
+}
+
+// historyWarnings warns of a damaged history of updates. The daemon does not read it, so it need not be able to.
+func historyWarnings(file string) []string {
+	if _, err := history.Read(filepath.Dir(file)); err != nil && !errors.Is(err, fs.ErrPermission) {
+		return []string{err.Error()}
+	}
+	return nil
 }
 
 // errMayReload marks a failed check of a configuration that a reload may still accept.

@@ -28,7 +28,7 @@ cluster, use "kuberelay init".`,
 }
 
 const clustersAddLong = `Add a cluster to an existing installation. Run this command as root on the host
-where you ran "kuberelay init".
+with the CA key.
 
 Using an administrator's kubeconfig, the command:
 

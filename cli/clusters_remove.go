@@ -20,9 +20,9 @@ func newClustersRemove(s streams) *cobra.Command {
 listeners that "kuberelay clusters add" created for it. NAME.kubeconfig and
 NAME.token are deleted. If a step fails, no file is changed.
 
-Run this command as root on the host where you ran "kuberelay init". It does not
-contact the cluster, which may no longer exist. Instead, it prints what you
-should delete there.
+Run this command as root on the host with the CA key. It does not contact the
+cluster, which may no longer exist. Instead, it prints what you should delete
+there.
 
 The cluster's ports are never reused, so old contexts cannot reach a different
 cluster by mistake.`,

@@ -22,8 +22,9 @@ and list that file in gossip.secretKeyFiles.
 If you redirect the output to a file, only its owner can read it. If root writes
 the file to the configuration directory, kuberelay's user becomes the owner.
 
-To rotate the key, overwrite the file on the first host, and update the others.
-The hosts keep using the old key until every live host has the new one.`,
+To rotate the key, overwrite the file on the host with the CA key, and update
+the others. The hosts keep using the old key until every live host has the new
+one.`,
 		Example: `# Rotate the key
 COMMAND > /etc/kuberelay/gossip.key
 kuberelay hosts update`,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func newHostsAdd(s streams) *cobra.Command {
@@ -21,7 +22,7 @@ func newHostsAdd(s streams) *cobra.Command {
 		Short: "Generate the bundle that a new host needs to join",
 		Long: `Print a bundle for "kuberelay join" to install on an additional host. NAME is
 the DNS name or IP address at which clients reach that host. Run this command as
-root on the host that has the CA key, which is where you ran "kuberelay init".
+root on the host with the CA key.
 
 The bundle contains the configuration, the files that it refers to in its
 directory, and new certificates for the host. Keep the bundle secret, because it
@@ -59,6 +60,10 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 					"Copy the bundle to that host over a secure connection, and delete it here.",
 					"There, as root: kuberelay join BUNDLE\n     On a host that has joined already: kuberelay renew [--with-config] BUNDLE",
 				})
+			}
+			if r.OthersLackIt {
+				text += "Once it has joined, run kuberelay hosts update" + configFlag(message.ShellWord(o.Config)) +
+					", so that the other hosts list it in case they take over.\n"
 			}
 			writeOutcome(s, r.Warnings, text+aboutProxies(r.Proxies))
 			return nil

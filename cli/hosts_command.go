@@ -7,7 +7,11 @@ func newHosts(s streams) *cobra.Command {
 		Use:   "hosts COMMAND",
 		Short: "Add, list, update, drain and remove kuberelay hosts",
 		Long: `Manage the hosts of a highly available installation. Set up the first host with
-"kuberelay init --host", and each additional host with "kuberelay join".`,
+"kuberelay init --host", and each additional host with "kuberelay join".
+
+Add and update hosts on the host with the CA key, which is authority.key beside
+the configuration. That is the first host at the beginning. If it is lost, copy
+the key from your backup to any other host, which then does all that it did.`,
 		DisableFlagsInUseLine: true,
 		Args:                  knownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

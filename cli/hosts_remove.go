@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -88,17 +91,24 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	if err != nil {
 		return err
 	}
-	final := false // whether the host gets no secrets, even if it undoes its removal
+	final := false   // whether the host gets no secrets, even if it undoes its removal
+	leaving := false // whether the host with the CA key removes itself
 	if cfg != nil && cfg.Host != nil {
 		err := setup.RemovePeer(ctx, cfg.Host, configPath, hostupdate.ListedName(cfg.Host, done.RemovedHost))
 		if err != nil {
 			fmt.Fprintf(s.err, "warning: cannot remove the host from the peers in %s: %v\n", cfg.Host.Path, err)
 		}
-		final = err == nil && !lacksCAKey(configPath)
+		leaving = done.Name == cfg.Gossip.NodeName && !lacksCAKey(configPath)
+		final = err == nil && !lacksCAKey(configPath) && !leaving
 	}
 	fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n",
 		message.OneLine(done.Name))
 	_ = writeHosts(s, done.Hosts, describeApplied)
+	if leaving {
+		fmt.Fprintf(s.err, "warning: this is the host with the CA key, without which no host can issue kubeconfigs or update the others. "+
+			"Before you stop it, run kuberelay hosts update%s here, and move %s to another host: see docs/changes.md#take-over\n",
+			configFlag(message.ShellWord(configPath)), filepath.Join(filepath.Dir(configPath), authority.KeyFile))
+	}
 	status, err := client.Status(ctx)
 	if err != nil {
 		return err
@@ -112,20 +122,24 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 }
 
 // afterRemoval lists what the operator still has to do after removing a host. repeat is the command for the host
-// that has the CA key; "" if none is needed.
+// with the CA key; "" if none is needed.
 func afterRemoval(done admin.HostRemoval, s admin.Status, repeat string) string {
 	text := "\nLeft to do:\n"
 	if repeat != "" {
-		text += "- Before you rotate any secret, repeat this as root on the host that has the CA key. Otherwise\n" +
+		text += "- Before you rotate any secret, repeat this as root on the host with the CA key. Otherwise\n" +
 			"  a stolen host can undo its removal, and kuberelay hosts update sends it the new secrets:\n" +
 			"  " + repeat + "\n"
+	}
+	if s.Config != nil && s.Config.HostFile != "" {
+		text += "- Run kuberelay hosts update on the host with the CA key, so that no host still lists this one.\n" +
+			"  If the removed host had that key, see docs/changes.md#take-over.\n"
 	}
 	if done.Running {
 		text += "- The host still runs. Stop it there, with the socket units that would start it again:\n" +
 			"  systemctl disable --now kuberelay.socket kuberelay-tls.socket kuberelay-api.socket kuberelay.service\n"
 	}
 	text += "- Give new kubeconfigs to users whose kubectl calls that host without kuberelay proxy.\n" +
-		"\nIf the host was stolen, its secrets still work. Replace them on the host that has the CA key,\n" +
+		"\nIf the host was stolen, its secrets still work. Replace them on the host with the CA key,\n" +
 		"and run kuberelay hosts update after each step:\n" +
 		"1. The gossip key, with which the thief can undo this removal and approve requests:\n" +
 		"   write the output of kuberelay gossip-key over the key file.\n" +
@@ -164,8 +178,12 @@ func restoreHost(ctx context.Context, s streams, client *admin.Client, host stri
 	err = writeHosts(s, done.Hosts, describeApplied)
 	if status, _ := client.Status(ctx); !done.Unchanged && status.Config != nil && status.Config.HostFile != "" {
 		flag := configFlag(message.ShellWord(status.Config.File))
-		fmt.Fprintf(s.out, "It gets updates only once it is listed again. On the host that has the CA key, run:\n"+
-			"  kuberelay hosts add --replace %s%s > /dev/null\n  kuberelay hosts update%[2]s\n", message.ShellWord(message.OneLine(done.Name)), flag)
+		where := "the host with the CA key"
+		if slices.ContainsFunc(status.Peers, func(p admin.PeerStatus) bool { return p.Self && p.Name == done.Name }) {
+			where = "the other host with the CA key" // a restored host has one too
+		}
+		fmt.Fprintf(s.out, "It gets updates only once it is listed again. On %s, run:\n"+
+			"  kuberelay hosts add --replace %s%s > /dev/null\n  kuberelay hosts update%[3]s\n", where, message.ShellWord(message.OneLine(done.Name)), flag)
 	}
 	return err
 }

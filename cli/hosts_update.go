@@ -12,29 +12,32 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
-	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const hostsUpdateLong = `Bring the other hosts up to date with this one, over SSH. Run this command as
-root on the host that has the CA key, while kuberelay runs there. Without HOST,
-it updates all hosts that were added with "kuberelay hosts add", except removed
-ones.
+root on the host with the CA key, while kuberelay runs there. Without HOST, it
+updates all hosts in host.yaml, except removed ones.
 
 Each host gets this host's configuration, credentials and gossip key, and new
-certificates, and reloads. That overwrites the changes made on that host.
-Nothing is sent unless this host reloads, and could start with its files.
+certificates, and reloads. That overwrites the changes made on that host. It
+also gets the list of hosts and the record of users' certificates, so that it
+can take over with a copy of the CA key. Nothing is sent unless this host
+reloads, and could start with its files.
 
-The command prints a line for each host, and goes on if one fails. It then waits
-up to 15 seconds for the hosts to agree. It exits with 1 if a host has failed or
-still differs, or if a running host was never added here. A host on which
-kuberelay is stopped counts as updated once it has its files.
+The command first asks each host which updates it has. If this host lacks one,
+as after a restore from a backup, it changes no host, and says what to do.
 
-On each host, it runs "kuberelay renew --with-config -", which needs root, and
-the configuration at the same path as here.`
+It prints a line for each host, and goes on if one fails. It then waits up to 15
+seconds for the hosts to agree. It exits with 1 if a host has failed or still
+differs, or if a running host was never added here. A host on which kuberelay is
+stopped counts as updated once it has its files, and could start with them.
+
+On each host, it runs "kuberelay renew --with-config -" twice, to ask and to
+send. That needs root, and the configuration at the same path as here.`
 
 func newHostsUpdate(s streams) *cobra.Command {
 	var file string
@@ -48,10 +51,14 @@ func newHostsUpdate(s streams) *cobra.Command {
 COMMAND
 
 # Log in to one host as ops, and use sudo there
-COMMAND bastion-2.example.org --sudo --ssh='ssh -l ops'
+COMMAND bastion-2.example.org --sudo \
+  --ssh='ssh -T -o ConnectTimeout=15 -o ServerAliveInterval=15 -l ops'
 
 # After kuberelay renew --new-authority
-COMMAND --new-authority`,
+COMMAND --new-authority
+
+# Roll all hosts back to this one, which was restored from a backup
+COMMAND --force`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction: func(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
 			if cfg, err := readConfiguration(file); err == nil && cfg.Host != nil {
@@ -63,7 +70,7 @@ COMMAND --new-authority`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(ssh.Command) == "" {
-				return &usageError{cmd, errors.New("--ssh is empty: want a command, such as 'ssh -l ops'")}
+				return &usageError{cmd, errors.New("--ssh is empty: want a command, such as 'ssh -T -l ops'")}
 			}
 			update.Names = args
 			update.Remote = ssh.Run
@@ -73,9 +80,11 @@ COMMAND --new-authority`,
 	fs := cmd.Flags()
 	fs.StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
 	fs.StringVar(&ssh.Command, "ssh", hostupdate.DefaultSSH,
-		"Command that connects to a host, as you would type it in a shell. The host and the remote command are appended.")
+		"Command that connects to a host, as you would type it in a shell. The host and the remote command are appended. "+
+			"Keep the default's options.")
 	fs.BoolVar(&ssh.Sudo, "sudo", false, `If true, run the remote command with "sudo -n", which asks for no password.`)
 	fs.BoolVar(&update.NewAuthority, "new-authority", false, "If true, also replace each host's CA with this host's.")
+	fs.BoolVar(&update.Force, "force", false, "If true, also undo the updates that other hosts have taken and this one lacks.")
 	complete(cmd, "ssh")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
@@ -99,7 +108,7 @@ func updateHosts(ctx context.Context, u *hostupdate.Update, file string) error {
 		fmt.Fprintln(u.Out, hostupdate.NoOtherHost)
 		return nil
 	}
-	if err := setup.CheckFirstHost(file, cfg); err != nil {
+	if err := setup.CheckCAKey(file, cfg); err != nil {
 		return err
 	}
 	client, err := controlClientOf(file)
@@ -112,22 +121,41 @@ func updateHosts(ctx context.Context, u *hostupdate.Update, file string) error {
 	u.Own = cfg.Host
 	u.ConfigFlag = configFlag(message.ShellWord(file))
 	u.Process = client
-	u.Bundle = func(ctx context.Context, host string, peers []config.HostPeer, running admin.Status) ([]byte, []string, error) {
-		if err := daemonuser.Of(file).Do(func() error { return checkStart(file) }); err != nil {
-			return nil, nil, fmt.Errorf("a host would not start with this host's files: %w", err)
-		}
-		loaded := cmp.Or(running.Config, new(admin.ConfigStatus)).FileHash
-		return setup.UpdateBundle(ctx, file, loaded, host, peers)
-	}
+	u.Files = senderFiles{file, u.Force}
 	return u.Run(ctx)
 }
 
-// checkStart checks a configuration's files as a start does. A reload accepts some damaged files, which would
-// replace the other hosts' good copies.
-func checkStart(file string) error {
-	cfg, err := config.LoadLenient(file)
-	if err != nil {
-		return err
+// senderFiles implements [hostupdate.Files].
+type senderFiles struct {
+	config string
+	force  bool
+}
+
+// accepted returns the sender of the files that a process has loaded, unless one of them is damaged, and would replace
+// the other hosts' good copies.
+func (f senderFiles) accepted(running admin.Status) (setup.Sender, error) {
+	if err := checkStart(f.config); err != nil {
+		return setup.Sender{}, fmt.Errorf("a host would not start with this host's files: %w", err)
 	}
-	return credscope.CheckStart(cfg)
+	return setup.Sender{Config: f.config, Loaded: cmp.Or(running.Config, new(admin.ConfigStatus)).FileHash}, nil
+}
+
+func (f senderFiles) State(ctx context.Context, running admin.Status) (history.State, []string, error) {
+	sender, err := f.accepted(running)
+	if err != nil {
+		return history.State{}, nil, err
+	}
+	return sender.State(ctx)
+}
+
+func (f senderFiles) Record(ctx context.Context, asked history.State, receivers []history.History) ([]string, error) {
+	return setup.RecordUpdate(ctx, f.config, asked, receivers)
+}
+
+func (f senderFiles) Bundle(ctx context.Context, running admin.Status, host string, peers []config.HostPeer) ([]byte, []string, error) {
+	sender, err := f.accepted(running)
+	if err != nil {
+		return nil, nil, err
+	}
+	return sender.Bundle(ctx, host, peers, f.force)
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"fmt"
 	"path/filepath"
 
@@ -18,8 +19,8 @@ func newJoin(s streams) *cobra.Command {
 "kuberelay hosts add". BUNDLE is a file, or - for standard input.
 
 The command installs the configuration, the secrets and this host's certificates
-in the same directories as on the first host. When you start kuberelay, it finds
-the other hosts. You do not need to restart them.
+in the same directories as on the host that wrote the bundle. When you start
+kuberelay, it finds the other hosts. You do not need to restart them.
 
 No file is overwritten. If a step fails, the earlier steps are rolled back. If
 you installed the package, the secrets are owned by the user kuberelay.`,
@@ -35,7 +36,7 @@ systemctl enable --now kuberelay`,
 			}
 			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()
-			o := setup.JoinOptions{Bundle: bundle, Packaged: packagedLayout(), ForClients: localKubeconfig(ctx)}
+			o := setup.JoinOptions{Bundle: bytes.NewReader(bundle), Packaged: packagedLayout(), ForClients: localKubeconfig(ctx)}
 			if dir != "" {
 				if o.Dir, err = filepath.Abs(dir); err != nil {
 					return err

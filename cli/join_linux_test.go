@@ -53,7 +53,7 @@ func TestInitAddJoinAndAUsersKubeconfig(t *testing.T) {
 	if err != nil || pair.Leaf.Subject.CommonName != "alice" || cluster.Server != "https://127.0.0.2:8443/clusters/prod" || string(cluster.CertificateAuthorityData) != string(trusted) {
 		t.Errorf("%v, cluster %+v", err, cluster)
 	}
-	expect(1, "run this command where kuberelay init --host was run", "kubeconfig", "--client=alice", second)
+	expect(1, "run this command on the host with the CA key", "kubeconfig", "--client=alice", second)
 	expect(1, "kuberelay users add --auth=certificate", "kubeconfig", "--client=carol", first)
 	expect(1, "does not accept certificates", "kubeconfig", "--client=alice", "--listener=curl", first)
 	expect(2, "cannot be combined", "kubeconfig", "--client=alice", "--issuer=corp", first)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
@@ -21,12 +20,13 @@ import (
 const defaultConfig = "/etc/kuberelay/config.yaml"
 
 const kubeconfigLong = `Print a kubeconfig that connects kubectl to a listener. It has one context for
-each cluster, starting with the listener's default cluster.
+each cluster, and starts in the listener's default cluster.
 
 With --client, the kubeconfig is ready to use on another machine. It contains a
 new certificate and private key for an existing client, so keep it secret. Run
-the command on the host that has the CA key. "kuberelay certificates" on that
-host lists the issued certificates. For a new user, use "kuberelay users add".
+the command on the host with the CA key. The kubeconfig starts in the cluster
+where the client's last one from "kuberelay users add" or "users reissue" did.
+"kuberelay certificates" lists the issued certificates.
 
 Without --client, the kubeconfig contains no secrets. How kubectl authenticates
 depends on the listener's identify setting:
@@ -43,7 +43,7 @@ different cluster.
 
 So that "kuberelay proxy" can fail over between hosts, the kubeconfig also lists
 the listener's advertiseURL on this host and its peers. kubectl ignores that
-list. The command gets the peers from the running process's control socket.`
+list. The command gets the peers from the running process and from host.yaml.`
 
 func newKubeconfig(s streams) *cobra.Command {
 	var file, client string
@@ -88,9 +88,8 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			if lifetime <= 0 || lacksClient {
 				return &usageError{cmd, errors.New("--valid-for needs --client, and must be more than zero")}
 			}
-			if strings.ContainsFunc(w.prefix, func(c rune) bool { return c == ' ' || !unicode.IsPrint(c) }) {
-				return &usageError{cmd, fmt.Errorf("--context-prefix %q: want a text without spaces or control characters, such as lab-",
-					w.prefix)}
+			if err := checkContextPrefix(w.prefix); err != nil {
+				return &usageError{cmd, err}
 			}
 			w.client = client
 			c, err := readConfiguration(file)
@@ -106,6 +105,10 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			if err != nil {
 				return err
 			}
+			if client != "" {
+				w.startAsRecorded(k, c, file)
+				notes = append(notes, describeStart(k))
+			}
 			text, err := clientcmd.Write(*k)
 			if err != nil {
 				return err
@@ -117,7 +120,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				fmt.Fprintln(s.err, "note: "+note)
 			}
 			if client != "" {
-				return w.recordAndPrint(s, file, client, text)
+				return w.recordAndPrint(cmd.Context(), s, c, file, text)
 			}
 			_, err = s.out.Write(text)
 			return err
@@ -134,10 +137,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 	completeFromConfiguration(cmd, &file, "client", clientNames)
 	fs.StringSliceVar(&w.clusters, "cluster", nil,
 		"Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
-	fs.StringVar(&w.prefix, "context-prefix", "",
-		"Prefix for the context, cluster and user names. Use it to combine installations that have "+
-			"the same cluster names in one KUBECONFIG.")
-	complete(cmd, "context-prefix")
+	addContextPrefixFlag(cmd, &w.prefix)
 	fs.StringVar(&w.server, "server", "",
 		"HOST:PORT at which clients reach the listener, if it differs from its sharedName, advertiseURL or address.")
 	fs.StringVar(&w.authority, "certificate-authority", "",

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/issued"
 )
@@ -26,10 +28,12 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 	}
 	a, err := authority.Load(filepath.Dir(file))
 	switch {
+	case errors.Is(err, authority.ErrNoKey) && c.Host != nil:
+		return setup.ExplainMissingKey(err, c.Host, nil)
 	case errors.Is(err, authority.ErrNoKey) && w.withoutFlags:
 		return singleMachineError(file)
 	case errors.Is(err, authority.ErrNoKey):
-		return fmt.Errorf("%w: run this command where kuberelay init --host was run, or name a certificate of your own with --client-certificate", err)
+		return fmt.Errorf("%w: prepare this machine with kuberelay init --host=NAME, or name a certificate of your own with --client-certificate", err)
 	case err != nil:
 		return err
 	}
@@ -104,15 +108,18 @@ func (w *kubeconfigOptions) chooseListener(c *config.Configuration, suits func(*
 }
 
 // recordAndPrint records the new certificate, and then prints the kubeconfig that contains it.
-func (w *kubeconfigOptions) recordAndPrint(s streams, file, client string, kubeconfig []byte) error {
-	c, err := issued.Keep(filepath.Dir(file), client, w.issued.Certificate)
+func (w *kubeconfigOptions) recordAndPrint(ctx context.Context, s streams, cfg *config.Configuration, file string, kubeconfig []byte) error {
+	c, err := issued.Keep(filepath.Dir(file), w.client, w.issued.Certificate)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(s.err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n",
-		client, c.ExpiresAt.UTC().Format(time.DateOnly))
+		w.client, c.ExpiresAt.UTC().Format(time.DateOnly))
 	fmt.Fprintf(s.err, "note: if it is lost or stolen, use kuberelay users reissue; to revoke only this certificate, run kuberelay revoke %s%s\n",
 		c.Name, configFlag(file))
+	if cfg.Host != nil && otherHostsOf(ctx, cfg, file).exist {
+		fmt.Fprintln(s.err, "note: "+shareRecord(file))
+	}
 	return writeSecret(s.out, kubeconfig)
 }
 

@@ -2,9 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -12,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -29,25 +27,18 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 	if cfg.Host == nil {
 		return otherHosts{exist: cfg.Gossip.Enabled()}
 	}
-	status, err := statusOf(ctx, cfg.Admin.ControlSocket)
-	if err != nil {
-		status.RemovedHosts = savedRemovals(cfg.StateFile)
-	}
+	status, _ := statusWithRemovals(ctx, cfg)
 	peers := hostupdate.Targets(cfg.Host, status)
-	// The host file of a joined host lacks the hosts that were added after it.
+	// The host file lacks the hosts that were added since this one's last update.
 	o.exist = len(peers) > 0 ||
 		slices.ContainsFunc(status.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State != admin.PeerRemoved })
 	if !o.exist {
 		return o
 	}
 	if lacksCAKey(file) {
-		first := "the host that has the key"
-		if len(peers) > 0 && len(status.RemovedHosts) == 0 { // otherwise the first one may be gone
-			first = "the first host, " + peers[0].Name + ", or wherever the key is now"
-		}
 		o.warnings = []string{"this host lacks the CA key, so the change reaches no other host, and the next update overwrites it. " +
-			"Make the change on " + first}
-		o.steps = []string{"First make the same change on the host that has the CA key."}
+			"Make the change on " + setup.ProbableKeyHolder(cfg.Host, peers)}
+		o.steps = []string{"First make the same change on the host with the CA key."}
 		return o
 	}
 	o.steps = []string{"Update the other hosts: kuberelay hosts update" + configFlag(message.ShellWord(file))}
@@ -55,9 +46,21 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 }
 
 // lacksCAKey reports whether the CA key is known to be absent from the directory of a configuration file.
-func lacksCAKey(file string) bool {
-	_, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile))
-	return errors.Is(err, fs.ErrNotExist)
+func lacksCAKey(file string) bool { return authority.LacksKey(filepath.Dir(file)) }
+
+// statusWithRemovals returns the status of the running process. With an error, it has only the removed hosts.
+func statusWithRemovals(ctx context.Context, cfg *config.Configuration) (admin.Status, error) {
+	status, err := statusOf(ctx, cfg.Admin.ControlSocket)
+	if err != nil {
+		status.RemovedHosts = savedRemovals(cfg.StateFile)
+	}
+	return status, err
+}
+
+// shareRecord is the advice after a certificate was issued on a host with the configuration in file.
+func shareRecord(file string) string {
+	return "the certificate works on all hosts already, but they can revoke it after a takeover only once you run kuberelay hosts update" +
+		configFlag(message.ShellWord(file))
 }
 
 // savedRemovals returns the removed hosts in a state file, for when no process can be asked.

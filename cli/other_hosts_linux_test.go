@@ -56,7 +56,7 @@ func TestAChangeOnAJoinedHostWarns(t *testing.T) {
 	first.expect(0, "Added", "clusters add staging --grants-like=prod "+emptyCluster(t, "staging"))
 	update := func() { second.expect(0, "Renewed", "renew --with-config "+first.bundleFor(second)) }
 	update()
-	warning := "warning: .*next update overwrites it. .*first host, " + first.address
+	warning := "warning: .*next update overwrites it. .*with the CA key, probably " + first.address
 	wantNone(t, second.expect(0, warning+"(?s).*on one of those.*kuberelay revoke alice.*1. First make the same change", "users remove alice"), "hosts update")
 	wantNone(t, second.expect(0, warning, "clusters remove staging"), "hosts update")
 
@@ -84,12 +84,12 @@ func TestNoAdviceNamesARemovedHost(t *testing.T) {
 	third.expect(exitDegraded, "was removed from the installation", "status --strict")
 
 	wantNone(t, first.expect(0, "kuberelay hosts update", "users add bob"), third.address)
-	wantNone(t, first.expect(1, "Sending the configuration to "+second.address, "hosts update --ssh=false"), third.address)
+	wantNone(t, first.expect(1, "Asking "+second.address, "hosts update --ssh=false"), third.address)
 	stop()
 	wantNone(t, first.expect(0, "kuberelay hosts update", "users remove bob"), third.address)
 
 	third.expect(0, "host "+second.address+": applied", "hosts remove "+first.address)
-	wantNone(t, second.expect(1, "the host that has it", "hosts add 127.0.0.9"), first.address)
+	wantNone(t, second.expect(1, "the host with the CA key;", "hosts add 127.0.0.9"), first.address)
 	wantNone(t, second.expect(0, "Removed alice", "users remove alice"), first.address)
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -9,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
 
@@ -18,7 +21,7 @@ new files within seconds, without a reload. Only a token from systemd's
 LoadCredential= needs a restart. Users' kubeconfigs stay valid unless you
 replace the certificate authority (CA).
 
-On the host that has the CA key, the command issues new certificates for the
+On the host with the CA key, the command issues new certificates for the
 host's current names. With --kubeconfig, it also requests a new token from the
 cluster, even if the old token was revoked or its signing key was rotated. It
 updates the cluster's CAs, and checks the result at the stored address. If the
@@ -36,7 +39,8 @@ certificates, credentials and cluster CAs, and any missing files. With
 --with-config, it also installs the configuration and every file that it refers
 to, deletes the files of removed clusters and users, and lists the clients that
 it adds and removes. That overwrites this host's changes, which are saved in
-config.yaml.before.
+config.yaml.before. It refuses a bundle that lacks an update which this host has
+taken, and exits with 1 if kuberelay cannot reload or start with the new files.
 
 If the CA key is compromised, rotate the CA with --new-authority, and then run
 "kuberelay hosts update --new-authority". Every user then needs a new
@@ -59,7 +63,7 @@ func newRenew(s streams) *cobra.Command {
 		Use:   "renew [BUNDLE [--with-config]] [--kubeconfig=FILE] [options]",
 		Short: "Renew this host's certificates and token without downtime",
 		Long:  renewLong,
-		Example: `# Renew the first host
+		Example: `# Renew the host with the CA key
 COMMAND --kubeconfig=admin.kubeconfig
 
 # From there, renew the other hosts
@@ -82,7 +86,10 @@ kuberelay hosts update`,
 				if err != nil {
 					return err
 				}
-				o.Bundle = bundle
+				if string(bundle) == history.Question {
+					return replyToQuestion(cmd.Context(), s, o.Config)
+				}
+				o.Bundle = bytes.NewReader(bundle)
 			case kubeconfig != "":
 				o.Admin = adminKubeconfig(kubeconfig, o.Context)
 			}
@@ -130,10 +137,10 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	if err != nil {
 		return err
 	}
-	text := "Renewed:\n  " + strings.Join(r.Changes, "\n  ") + "\n"
+	text := hostupdate.RenewedLine + "\n  " + strings.Join(r.Changes, "\n  ") + "\n"
 	switch {
 	case len(r.Changes) == 0:
-		text = "This host has all of the bundle's files already.\n"
+		text = hostupdate.UpToDateLine + "\n"
 	case creates:
 		text += afterNewAuthority(o.Config)
 	case o.Bundle == nil:
@@ -146,7 +153,18 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	if !o.WithConfig {
 		return nil
 	}
-	return reloadIfRunning(ctx, s, o.Config)
+	return useConfiguration(ctx, s, o.Config)
+}
+
+// replyToQuestion tells kuberelay hosts update on another host which updates this one has.
+func replyToQuestion(ctx context.Context, s streams, file string) error {
+	reply, warnings, err := setup.ReplyToQuestion(ctx, file)
+	if err != nil {
+		return err
+	}
+	printWarnings(s, warnings)
+	_, err = s.out.Write(reply.Encode())
+	return err
 }
 
 // afterRenewal says how to renew the other hosts from this one, if it can do that.

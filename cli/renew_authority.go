@@ -6,12 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -24,7 +21,11 @@ func announceNewAuthority(ctx context.Context, out io.Writer, file string, fromB
 	}
 	text := "This replaces the installation's CA immediately. Every kubeconfig for it must then be replaced,\n" +
 		"even one with a token or a login, because it trusts the old CA. Users' certificates stop working.\n"
-	if _, err := os.Lstat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil && !fromBundle {
+	if lacksCAKey(file) && fromBundle { // the sender has listed the certificates
+		_, err = io.WriteString(out, text+"\n")
+		return err
+	}
+	if lacksCAKey(file) {
 		text += "This host does not have the old CA key. From now on, it is the one that issues certificates and bundles.\n"
 	}
 	all, readErr := recordedCertificates(ctx, cfg, file)

@@ -16,16 +16,19 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-const usersAddLong = `Give a user access to a cluster. Run this command as root on the host where you
-ran "kuberelay init". It edits config.yaml, keeps its comments, and reloads a
-running kuberelay. If a step fails, no file is changed.
+const usersAddLong = `Give a user access to a cluster. Run this command as root on the host with the
+CA key. It edits config.yaml, keeps its comments, and reloads a running
+kuberelay. If a step fails, no file is changed.
 
 A new NAME is a Unix user of this host. With --auth, it is instead a person on
-another machine, or a program. The command then writes a secret kubeconfig for
-all hosts, with a certificate that is valid for a year, or with a token that
-does not expire. To give any user a further cluster, repeat the command with
---cluster, and without --auth. The user's kubeconfig stays the same if that
-cluster was there when it was written.
+another machine, or a program. The command then writes a secret kubeconfig that
+starts in that cluster. It has a certificate, valid for a year by default, or a
+token that does not expire. Unless the hosts share a name, kubectl reaches only
+this host with it; "kuberelay run" and "kuberelay proxy" fail over between all.
+
+To give any user a further cluster, repeat the command with --cluster, and
+without --auth. The user's kubeconfig stays the same if that cluster was there
+when it was written.
 
 By default, kuberelay impersonates the user. The command prints the RBAC roles
 that this needs, for a cluster administrator to apply.
@@ -94,7 +97,7 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 		"so their certificates may work again.")
 	fs.StringVar(&o.Policy, "policy", "", "Policy for the user: read-only, everything, or one of the configuration. "+
 		"Default: everything with --credential-from, so that the cluster's RBAC decides; "+
-		"otherwise the policy that all impersonated users have, or else read-only.")
+		"otherwise the policy that all impersonated users have, or else read-only. A person does not get a policy that only programs have.")
 	fs.StringVar(&o.ClusterRole, "cluster-role", "", "ClusterRole to bind an impersonated user to, such as view. "+
 		"Default: none; only the user's existing role bindings apply.")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
@@ -122,8 +125,11 @@ func checkUserFlags(cmd *cobra.Command, o setup.UserOptions, kubeconfig *userKub
 		return errors.New("--cluster-role is for impersonation: with --credential-from, the user's existing roles apply")
 	case remote:
 		return kubeconfig.prepare(cmd)
-	case cmd.Flags().Changed("write-kubeconfig"):
-		return errors.New("--write-kubeconfig needs --auth=certificate or --auth=token")
+	}
+	for _, flag := range []string{"write-kubeconfig", "valid-for", "context-prefix"} {
+		if cmd.Flags().Changed(flag) {
+			return fmt.Errorf("--%s needs --auth=certificate or --auth=token", flag)
+		}
 	}
 	return nil
 }
@@ -137,7 +143,7 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *use
 	ctx, stop := rollBackOnSignal(cmd.Context())
 	defer stop()
 	o.PrintRoles = func(r *setup.AddedUser) error { return printUserRoles(ctx, s, r, o.ClusterRole) }
-	o.Issue = func(r *setup.AddedUser) error {
+	o.Issue = func(r *setup.AddedUser) (string, error) {
 		return kubeconfig.write(ctx, r.Configuration, r.Config, r.Client, o.Auth)
 	}
 	if !samePerson && o.Auth != setup.AuthToken { // a token's client matches no certificate
@@ -210,8 +216,7 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, kubeconfig *userKubeconf
 		// The user has nothing to do.
 	case !r.Unix:
 		steps = append(steps, fmt.Sprintf("With the kubeconfig that %s already has: kubectl --context=%s get pods\n"+
-			"     If that is older than the cluster, write a new one: kuberelay users reissue %s --write-kubeconfig=FILE%s",
-			r.Name, r.Cluster, message.ShellWord(r.Name), configFlag(message.ShellWord(r.Config))))
+			"     If that is older than the cluster, %s", r.Name, r.Cluster, howToReplaceKubeconfig(r)))
 	case r.ClientKubeconfig != "":
 		flags := fmt.Sprintf("--kubeconfig=%s --context=%s", r.ClientKubeconfig, r.Cluster)
 		if r.Namespace != "" {
@@ -220,6 +225,16 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, kubeconfig *userKubeconf
 		steps = append(steps, fmt.Sprintf("As %s: kubectl %s get pods", r.Name, flags))
 	}
 	return text + nextSteps(steps)
+}
+
+// howToReplaceKubeconfig says how a user gets a kubeconfig with a context for each cluster.
+func howToReplaceKubeconfig(r *setup.AddedUser) string {
+	flag := configFlag(message.ShellWord(r.Config))
+	if _, err := commonNameOf(r.Configuration, r.Client); err == nil {
+		return fmt.Sprintf("print a new one: kuberelay kubeconfig --client=%s%s > FILE", message.ShellWord(r.Client), flag)
+	}
+	return fmt.Sprintf("write a new one, which revokes the present token at once: kuberelay users reissue %s --write-kubeconfig=FILE%s",
+		message.ShellWord(r.Name), flag)
 }
 
 // nextSteps returns a numbered list with a heading; "" if there are no steps.

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -81,8 +80,7 @@ func revocationAdvice(ctx context.Context, cfg *config.Configuration, file strin
 // missingRecordWarnings warns on a host that may accept client certificates which it has not issued.
 func missingRecordWarnings(cfg *config.Configuration, file, name string) []string {
 	others, err := clientCAs(cfg)
-	_, noKey := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile))
-	if own, noCA := authority.ReadChain(filepath.Join(filepath.Dir(file), authority.CertFile)); noCA == nil && noKey == nil {
+	if own, noCA := authority.ReadChain(filepath.Join(filepath.Dir(file), authority.CertFile)); noCA == nil && !lacksCAKey(file) {
 		others = slices.DeleteFunc(others, own[0].Equal)
 	}
 	if err == nil && len(others) == 0 {

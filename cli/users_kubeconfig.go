@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,7 +22,11 @@ import (
 
 // userKubeconfig is the file of --write-kubeconfig, which has a user's new certificate or token.
 type userKubeconfig struct {
-	auth, path string // the flags
+	auth, path, prefix string // the flags
+	lifetime           time.Duration
+	lifetimeSet        bool
+	// replaces is true if the user had a kubeconfig before.
+	replaces bool
 	// token is used only if the user gets one, and tokenSHA256 is its hash.
 	token, tokenSHA256 string
 
@@ -38,6 +41,9 @@ type userKubeconfig struct {
 func (k *userKubeconfig) addFlags(cmd *cobra.Command, authHelp string) {
 	cmd.Flags().StringVar(&k.auth, "auth", "", authHelp)
 	cmd.Flags().StringVar(&k.path, "write-kubeconfig", "", "Path of the user's new kubeconfig, which must not exist yet.")
+	cmd.Flags().DurationVar(&k.lifetime, "valid-for", defaultLifetime, "Lifetime of the new certificate. Not for a token.")
+	addContextPrefixFlag(cmd, &k.prefix)
+	complete(cmd, "valid-for")
 	complete(cmd, "auth", string(setup.AuthCertificate), string(setup.AuthToken))
 }
 
@@ -50,61 +56,79 @@ func (k *userKubeconfig) prepare(cmd *cobra.Command) error {
 		return errors.New("--write-kubeconfig is missing: name the file for the user's new kubeconfig")
 	case k.path == "-":
 		return errors.New("--write-kubeconfig needs a file, because the kubeconfig is secret")
+	case k.lifetime <= 0:
+		return errors.New("--valid-for must be more than zero")
 	}
+	k.lifetimeSet = cmd.Flags().Changed("valid-for")
 	k.token, k.tokenSHA256 = identify.NewToken()
+	return errors.Join(k.checkLifetime(setup.Auth(k.auth)), checkContextPrefix(k.prefix))
+}
+
+func (k *userKubeconfig) checkLifetime(auth setup.Auth) error {
+	if auth == setup.AuthToken && k.lifetimeSet {
+		return errors.New("--valid-for is only for a certificate: to limit a token, add expires beside its tokenSHA256 in the configuration")
+	}
 	return nil
 }
 
-// write creates the file for a client of the configuration in file, and puts a certificate on record. Call undo if
-// this or a later step fails.
-func (k *userKubeconfig) write(ctx context.Context, cfg *config.Configuration, file, client string, auth setup.Auth) error {
+// write creates the file for a client of the configuration in file, and puts a certificate on record. It returns the
+// cluster in which the kubeconfig starts. Call undo if this or a later step fails.
+func (k *userKubeconfig) write(
+	ctx context.Context, cfg *config.Configuration, file, client string, auth setup.Auth,
+) (start string, err error) {
+	if err := k.checkLifetime(auth); err != nil {
+		return "", err
+	}
 	cfg = socketunit.Resolve(ctx, cfg)
-	w := kubeconfigOptions{client: client, withoutFlags: true}
-	var err error
+	w := kubeconfigOptions{client: client, prefix: k.prefix, withoutFlags: true}
 	if auth == setup.AuthToken {
 		err = w.useToken(cfg, k.token)
 	} else {
-		err = w.issue(cfg, file, client, defaultLifetime)
+		err = w.issue(cfg, file, client, k.lifetime)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	kubeconfig, notes, err := w.kubeconfig(ctx, cfg)
 	if err != nil {
-		return err
+		return "", err
 	}
-	kubeconfig.CurrentContext = grantedCluster(cfg, client, kubeconfig.CurrentContext)
-	text, err := clientcmd.Write(*kubeconfig)
-	if err != nil {
-		return err
+	w.startInGrantedCluster(kubeconfig, cfg)
+	if k.replaces && !w.startAsRecorded(kubeconfig, cfg, file) && len(kubeconfig.Contexts) > 1 {
+		w.warnings = append(w.warnings, fmt.Sprintf("it is not on record in which cluster the last kubeconfig of %s started, and this one starts in %s: "+
+			"if that is wrong, run kubectl --kubeconfig=%s config use-context NAME, and correct start-clusters.json beside the configuration",
+			client, w.start(kubeconfig), message.ShellWord(k.path)))
 	}
 	k.warnings = w.warnings
-	k.notes = notes
-	if l, _ := listenerOf(cfg, w.listener); reachOf(l) == onlyThisMachine {
-		k.warnings = append(k.warnings, fmt.Sprintf("the kubeconfig works only on this machine, because the listener %s is at %s. "+
-			"To serve other machines, see docs/hosts.md#add-hosts-to-a-single-host-installation", l.Name, l.Address))
+	k.notes = append(notes, describeStart(kubeconfig))
+	l, _ := listenerOf(cfg, w.listener) // it was just chosen
+	k.describeReach(l)
+	text, err := clientcmd.Write(*kubeconfig)
+	if err != nil {
+		return "", err
 	}
 	if err := k.create(text); err != nil || w.issued == nil {
-		return err
+		return w.start(kubeconfig), err
 	}
 	certificate, err := issued.Keep(filepath.Dir(file), client, w.issued.Certificate)
 	if err != nil {
-		return err
+		return "", err
 	}
 	k.certificate = &certificate
 	k.recordedIn = filepath.Dir(file)
-	return nil
+	return w.start(kubeconfig), nil
 }
 
-// grantedCluster returns the cluster in which a client's kubeconfig starts: the listener's default, unless the
-// client has grants only for others.
-func grantedCluster(cfg *config.Configuration, client, usual string) string {
-	i := slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == client })
-	grants := cfg.Clients[i].Grants
-	if len(grants) == 0 || slices.ContainsFunc(grants, func(g config.Grant) bool { return g.Cluster == usual }) {
-		return usual
+// describeReach says from where a kubeconfig for a listener works, and how it survives the loss of this host.
+func (k *userKubeconfig) describeReach(l *config.Listener) {
+	switch {
+	case reachOf(l) == onlyThisMachine:
+		k.warnings = append(k.warnings, fmt.Sprintf("the kubeconfig works only on this machine, because the listener %s is at %s. "+
+			"To serve other machines, see docs/hosts.md#add-hosts-to-a-single-host-installation", l.Name, l.Address))
+	case l.AdvertiseURL != "" && l.SharedName == "":
+		k.notes = append(k.notes, fmt.Sprintf("kubectl alone reaches only this host. To fail over between hosts, put kuberelay in front, as in: "+
+			"kuberelay run --kubeconfig=%s -- kubectl get pods", message.ShellWord(filepath.Base(k.path))))
 	}
-	return grants[0].Cluster
 }
 
 // create writes the file directly, so that no temporary file has the secret.

@@ -16,11 +16,13 @@ import (
 const usersReissueLong = `Replace a user's credential after a laptop was stolen or a token has leaked. The
 command revokes all of the user's certificates and tokens permanently, on all
 hosts, and writes a kubeconfig with a new one. Grants stay, and so does a
-token's expires. A certificate is valid for a year.
+token's expires. A certificate is valid for a year, or for --valid-for. The
+kubeconfig starts in the cluster where the last one did, if that is on record.
 
-Run this command as root on the host where you ran "kuberelay init", while
-kuberelay runs there. A new certificate works on all hosts at once. A new token
-works on the others after "kuberelay hosts update".
+Run this command as root on the host with the CA key, while kuberelay runs
+there. Then run "kuberelay hosts update". A new token works on the other hosts
+only after that. A new certificate works at once, but another host could not
+revoke it after a takeover.
 
 The command exits with 1 if it cannot find or read the record of the earlier
 certificates, which may then still work. To renew a certificate without revoking
@@ -28,13 +30,14 @@ the earlier ones, use "kuberelay kubeconfig --client".`
 
 func newUsersReissue(s streams) *cobra.Command {
 	var o setup.ReissueOptions
-	var kubeconfig userKubeconfig
+	kubeconfig := userKubeconfig{replaces: true}
 	cmd := &cobra.Command{
 		Use:   "reissue NAME --write-kubeconfig=FILE [options]",
 		Short: "Revoke a user's certificates and tokens, and issue a new one",
 		Long:  usersReissueLong,
 		Example: `# Carol's laptop was stolen
 COMMAND carol --write-kubeconfig=carol.kubeconfig
+kuberelay hosts update
 
 # The token of ci has leaked
 COMMAND ci --write-kubeconfig=ci.kubeconfig
@@ -63,29 +66,30 @@ func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubecon
 	defer earlier.close()
 	o.Auth = setup.Auth(kubeconfig.auth)
 	o.TokenSHA256 = kubeconfig.tokenSHA256
-	o.IssueAndRevoke = func(r *setup.ReissuedUser) error {
+	o.IssueAndRevoke = func(r *setup.ReissuedUser) (start string, err error) {
 		if err := earlier.find(ctx, r.Configuration, r.Config, r.Client); err != nil {
-			return err
+			return "", err
 		}
-		if err := kubeconfig.write(ctx, r.Configuration, r.Config, r.Client.Name, r.Auth); err != nil {
-			return err
+		if start, err = kubeconfig.write(ctx, r.Configuration, r.Config, r.Client.Name, r.Auth); err != nil {
+			return "", err
 		}
 		if err := earlier.run(ctx); err != nil {
-			return err
+			return "", err
 		}
 		earlier.report(s)
-		return nil
+		return start, nil
 	}
 	r, err := setup.ReissueUser(ctx, o)
 	if err != nil {
 		return errors.Join(err, kubeconfig.undo())
 	}
 	name := r.Client.Name
-	warnings := slices.Concat(kubeconfig.warnings, earlier.warnings, remainingLoginWarnings(r.Client),
+	warnings := slices.Concat(r.Warnings, kubeconfig.warnings, earlier.warnings, remainingLoginWarnings(r.Client),
 		revokedNameWarnings(ctx, r.Configuration, r.Config, name))
-	var steps []string
-	if r.Edited {
-		steps = otherHostsOf(ctx, r.Configuration, r.Config).steps
+	steps := otherHostsOf(ctx, r.Configuration, r.Config).steps
+	if len(steps) > 0 && !r.Edited {
+		kubeconfig.notes = append(kubeconfig.notes, shareRecord(r.Config))
+		steps = nil
 	}
 	writeOutcome(s, warnings, kubeconfig.describe()+nextSteps(append(steps, kubeconfig.handOver(name))))
 	problem := earlier.incomplete()

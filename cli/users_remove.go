@@ -25,9 +25,9 @@ by revoking their name and each of their certificates and tokens, so kuberelay
 must be running. Without it, other hosts serve the user until you update them,
 and the user's certificates would pass to the next user of that name.
 
-Run this command as root on the host where you ran "kuberelay init". It does not
-contact the cluster. Instead, it prints what you should delete there, and the
-user's approver entries.`
+Run this command as root on the host with the CA key. It does not contact the
+cluster. Instead, it prints what you should delete there, and the user's
+approver entries.`
 
 func newUsersRemove(s streams) *cobra.Command {
 	var o setup.RemoveUserOptions
@@ -73,9 +73,8 @@ func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptio
 	leaver := userRevocation{reason: "removed by kuberelay users remove"}
 	defer leaver.close()
 	o.Revoke = func(r *setup.RemovedUser, before *config.Configuration, client *config.Client) error {
-		if err := setup.CheckFirstHost(r.Config, before); err != nil {
-			return fmt.Errorf("%w\nTo lock the user out from here: kuberelay revoke %s%s",
-				err, message.ShellWord(client.Name), configFlag(message.ShellWord(r.Config)))
+		if err := setup.CheckCAKey(r.Config, before); err != nil {
+			return err
 		}
 		if err := leaver.find(ctx, before, r.Config, client); err != nil {
 			return err
@@ -88,6 +87,10 @@ func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptio
 		return nil
 	}
 	r, err := setup.RemoveUser(ctx, o)
+	if err != nil && r.Client != "" && leaver.done == nil {
+		return fmt.Errorf("%w\nNothing was revoked. To lock the user out now, run this on any host where kuberelay runs: kuberelay revoke %s%s",
+			err, message.ShellWord(r.Client), configFlag(message.ShellWord(r.Config)))
+	}
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -76,6 +77,9 @@ func (r *userRevocation) findCertificates(ctx context.Context, cfg *config.Confi
 		r.noRecord = len(all) == 0
 		r.unreadable = unreadable
 		r.warnings = missingRecordWarnings(cfg, r.file, client.Name)
+		if warning := issued.CopyWarning(filepath.Dir(r.file)); warning != "" {
+			r.warnings = append(r.warnings, fmt.Sprintf("%s. If %s has such a certificate, it is not revoked. %s", warning, client.Name, revokeUnrecorded))
+		}
 	}
 }
 

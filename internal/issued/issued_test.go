@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -172,5 +173,36 @@ func TestTheStateOfACertificate(t *testing.T) {
 		if refused := tc.want == ClientRevoked || tc.want == Revoked; refused && (got.State.MayWork() || tc.status != nil && !got.CoveredBy(tc.status.Clients[0].Name)) {
 			t.Errorf("%s: may work, or is not covered by its revocation", name)
 		}
+	}
+}
+
+func TestARecordIsCopiedWithoutOldCertificates(t *testing.T) {
+	from, to, ca := t.TempDir(), t.TempDir(), pki.NewAuthority("ca")
+	expired := pki.Until(time.Now().Add(-time.Minute))
+	synctest.Test(t, func(t *testing.T) { // the record is sorted by the time of issue
+		keep(t, from, "alice", ca.Issue("alice", expired), ca)
+	})
+	want := []string{
+		keep(t, from, "alice", ca.Issue("alice"), ca).Name,
+		keep(t, from, "bob", ca.Issue("bob", expired), ca).Name,
+		keep(t, to, "carol", ca.Issue("carol"), ca).Name,
+	}
+	write(t, filepath.Join(from, Directory, "1f.json"), []byte("{"))
+	exported, err := Export(from)
+	if err == nil || CopyWarning(to) != "" {
+		t.Errorf("a damaged file is not reported, or an own record counts as a copy: %v", err)
+	}
+	for range 2 {
+		if err := Import(to, append(exported, []byte(`{"version": 2}`))); err == nil || !strings.Contains(err.Error(), "upgrade kuberelay") {
+			t.Error(err)
+		}
+	}
+	all, err := Read(to)
+	var got []string
+	for _, c := range all {
+		got = append(got, c.Name)
+	}
+	if err != nil || !slices.Equal(got, want) || !strings.Contains(CopyWarning(to), " UTC, and lacks") {
+		t.Errorf("got %v, want %v: %v; %s", got, want, err, CopyWarning(to))
 	}
 }

@@ -3,7 +3,7 @@
 //
 // The record is a directory beside the installation's CA, with one file for each certificate, so
 // commands that run at the same time need no lock. It contains no key. The daemon reads it only to name the owner
-// of a revoked certificate: deleting a file revokes nothing.
+// of a revoked certificate: deleting a file revokes nothing. Bundles copy the record to the other hosts.
 package issued
 
 import (
@@ -55,6 +55,7 @@ type Certificate struct {
 	State        State     `json:"state"`
 	RevokedUntil time.Time `json:"revokedUntil,omitzero"`
 
+	stored          file
 	leaf, authority *x509.Certificate
 	person          string // CLIENT/PERSON, if the client is many people
 }
@@ -67,21 +68,32 @@ func Keep(dir, client string, chain []byte) (Certificate, error) {
 	if err != nil {
 		return c, err
 	}
-	text, _ := json.MarshalIndent(f, "", "  ") // strings and the present time always marshal
-	dir = filepath.Join(dir, Directory)
-	// Certificates are public, and doctor reads them on behalf of the daemon's user.
-	const mode = 0o755
-	if err = os.Mkdir(dir, mode); err == nil {
-		err = os.Chmod(dir, mode) // whatever the umask is
-	}
-	if err == nil || errors.Is(err, fs.ErrExist) {
-		err = fileperm.Write(filepath.Join(dir, c.fileName()), append(text, '\n'), 0o644)
+	if err = makeDirectory(dir); err == nil {
+		err = c.write(dir)
 	}
 	if err != nil {
 		return c, fmt.Errorf("cannot put the certificate on record, so it is not handed out: %w: make %s a directory that this user can write to",
-			err, dir)
+			err, filepath.Join(dir, Directory))
 	}
 	return c, nil
+}
+
+// makeDirectory creates the record's directory in dir, unless it exists.
+func makeDirectory(dir string) error {
+	const mode = 0o755 // certificates are public, and doctor reads them on behalf of the daemon's user
+	path := filepath.Join(dir, Directory)
+	switch err := os.Mkdir(path, mode); {
+	case errors.Is(err, fs.ErrExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return os.Chmod(path, mode) // whatever the umask is
+}
+
+func (c *Certificate) write(dir string) error {
+	text, _ := json.MarshalIndent(c.stored, "", "  ") // its time was parsed, or is the present
+	return fileperm.Write(filepath.Join(dir, Directory, c.fileName()), append(text, '\n'), 0o644)
 }
 
 // Discard undoes [Keep], for a certificate that was never handed out.
@@ -144,6 +156,11 @@ func read(path string) (c Certificate, err error) {
 	if err != nil {
 		return c, fmt.Errorf("cannot read the record of a certificate: %w", err)
 	}
+	return parse(path, text)
+}
+
+// parse parses one file of the record, which errors call path.
+func parse(path string, text []byte) (c Certificate, err error) {
 	var f file
 	err = json.Unmarshal(text, &f)
 	if f.Version > version {
@@ -168,6 +185,6 @@ func (f file) certificate() (Certificate, error) {
 	leaf := chain[0]
 	return Certificate{
 		Name: identify.NameOfCertificate(leaf, chain[1]), Client: f.Client, CommonName: leaf.Subject.CommonName,
-		IssuedAt: f.IssuedAt, ExpiresAt: leaf.NotAfter, leaf: leaf, authority: chain[1],
+		IssuedAt: f.IssuedAt, ExpiresAt: leaf.NotAfter, stored: f, leaf: leaf, authority: chain[1],
 	}, nil
 }

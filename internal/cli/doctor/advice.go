@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"crypto/x509"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -109,15 +108,14 @@ func (d *doctor) howToRenew(certFile string) string {
 	dir := filepath.Dir(d.options.File)
 	chain, _ := authority.ReadChain(certFile) // a file that cannot be read has its own finding
 	authorities, _ := authority.ReadChain(filepath.Join(dir, authority.CertFile))
-	_, noKey := os.Stat(filepath.Join(dir, authority.KeyFile))
 	issued := func(by *x509.Certificate) bool { return chain[0].CheckSignatureFrom(by) == nil }
 	switch {
 	case len(chain) > 0 && authority.SelfSigned(chain[0]):
 		return "renew it: run kuberelay renew --replace-self-signed, and hand out new kubeconfigs"
 	case len(chain) == 0 || !slices.ContainsFunc(authorities, issued):
 		return "renew it with the CA that issued it, and replace " + certFile + ": kuberelay reads it again by itself"
-	case noKey != nil && d.own != nil:
-		return "renew it: on the host that has " + authority.KeyFile + ", " + setup.HowToUpdate(d.own)
+	case authority.LacksKey(dir) && d.own != nil:
+		return "renew it: on the host with the CA key, " + setup.HowToUpdate(d.own)
 	}
 	return "renew it: run kuberelay renew"
 }

@@ -19,6 +19,9 @@ import (
 // user whose last working certificate expires soon.
 func (d *doctor) userCertificates(ctx context.Context, cfg *config.Configuration) []Finding {
 	const check = "user-certificates"
+	if authority.LacksKey(filepath.Dir(d.options.File)) { // a copy of the record may lack a renewal
+		return nil
+	}
 	f := &findings{of: "users"}
 	all, err := issued.Read(filepath.Dir(d.options.File))
 	if err != nil {

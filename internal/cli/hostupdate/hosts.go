@@ -40,6 +40,11 @@ func isHost(known admin.PeerStatus, p config.HostPeer) bool {
 	return known.Name == nodeOf(p) || servesAs(slices.Collect(maps.Values(known.Services)), p.Name)
 }
 
+// Advertises reports whether an entry of the host file has told its peers the URL of a listener.
+func Advertises(p config.HostPeer, s admin.Status, listener string) bool {
+	return slices.ContainsFunc(s.Peers, func(known admin.PeerStatus) bool { return isHost(known, p) && known.Services[listener] != "" })
+}
+
 func isRemoved(p config.HostPeer, s admin.Status) bool {
 	return slices.ContainsFunc(s.RemovedHosts, func(r admin.RemovedHost) bool { return removes(r, p) })
 }

@@ -7,12 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"regexp"
-	"strings"
 	"syscall"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -22,14 +19,41 @@ const DefaultSSH = "ssh -T -o ConnectTimeout=15 -o ServerAliveInterval=15"
 const (
 	// sshTimeout bounds one remote command. It leaves a person time for ssh's prompts.
 	sshTimeout = 5 * time.Minute
-	// exitDelay is how long ssh may take to exit after a signal, and how long its standard error is read after
+	// exitDelay is how long ssh may take to exit after a signal, and how long its output is read after
 	// that. The master process of ControlPersist can keep that open.
 	exitDelay = time.Second
 	// sshFailure is the exit code for an error of ssh itself.
 	sshFailure = 255
-	// maxLine bounds the bytes of a line that is held back until its end.
-	maxLine = 64 << 10
 )
+
+var errTerminal = errors.New("the login has a terminal, which would display the secrets, and never end the input: add -T to --ssh")
+
+// Command is a command for another host.
+type Command struct {
+	// Line is a shell's command line.
+	Line string
+	// Input is its standard input. If Secret is set, no part of it is ever shown.
+	Input  []byte
+	Secret bool
+	// Expected, unless empty, is part of an error message that is no news for the operator. Its line is not shown.
+	Expected string
+}
+
+// secret returns what has to be redacted in the command's output.
+func (c Command) secret() []byte {
+	if !c.Secret {
+		return nil
+	}
+	return c.Input
+}
+
+// Output is the beginning of what ssh and a remote command have printed.
+type Output struct{ Stdout, Stderr []byte }
+
+// contains searches both outputs, because a login through a gateway can merge them.
+func (o Output) contains(text string) bool {
+	return bytes.Contains(o.Stdout, []byte(text)) || bytes.Contains(o.Stderr, []byte(text))
+}
 
 // SSH runs commands on other hosts.
 type SSH struct {
@@ -37,71 +61,56 @@ type SSH struct {
 	Command string
 	// Sudo runs the remote command with sudo -n.
 	Sudo bool
-	// Stderr gets the standard error of ssh and of the remote command, indented.
+	// Stderr gets the standard error of ssh and of the remote command at once, because ssh may be waiting for the
+	// operator. It is indented.
 	Stderr io.Writer
 }
 
-// Run runs a shell's command line on a host, with a secret as its standard input.
-func (s SSH) Run(ctx context.Context, host, command string, input []byte) error {
+// Run runs a command on a host. It returns the output also with an error.
+func (s SSH) Run(ctx context.Context, host string, c Command) (Output, error) {
 	if s.Sudo {
-		command = "sudo -n " + command
+		c.Line = "sudo -n " + c.Line
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, sshTimeout, fmt.Errorf("ssh has not finished within %s", message.Duration(sshTimeout)))
 	defer cancel()
-	// ssh stays in this process group, or it could not prompt at the terminal. Standard output is discarded,
-	// because a remote terminal would echo the secret there.
-	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+s.Command+` "$@"`, "--ssh", host, command)
-	stderr := &remoteOutput{out: s.Stderr, secret: input}
-	cmd.Stdin = bytes.NewReader(input)
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	// ssh stays in this process group, or it could not prompt at the terminal. With exec, it gets the signal.
+	// env takes the assignments with which the command may begin.
+	cmd := exec.CommandContext(ctx, "sh", "-c", "exec env "+s.Command+` "$@"`, "--ssh", host, c.Line)
+	stdout := &remoteOutput{onLine: func(line []byte) {
+		if isEcho(line, c.Input) {
+			abort(errTerminal)
+		}
+	}}
+	stderr := &remoteOutput{onLine: func(line []byte) {
+		if c.Expected == "" || !bytes.Contains(line, []byte(c.Expected)) {
+			fmt.Fprint(s.Stderr, forDisplay(line, c.secret()))
+		}
+	}}
+	cmd.Stdin = bytes.NewReader(c.Input)
+	cmd.Stdout = stdout
 	cmd.Stderr = stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that ssh restores the terminal
 	cmd.WaitDelay = exitDelay
 	err := cmd.Run()
 	stderr.flush()
+	output := Output{stdout.kept, stderr.kept}
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
-		return nil
+		return output, nil
 	case ctx.Err() != nil:
-		return context.Cause(ctx)
+		return output, context.Cause(ctx)
 	case exited && exit.ExitCode() == sshFailure:
-		return errors.New("ssh cannot connect or log in")
+		return output, errors.New("ssh cannot connect or log in")
 	}
-	return err
+	return output, err
 }
 
-// remoteOutput passes another host's output on, line by line, as text that is safe for a terminal.
-type remoteOutput struct {
-	out    io.Writer
-	secret []byte
-	line   []byte // the part that is not passed on yet
-}
-
-// Write never fails: an update goes on if nobody reads its output.
-func (o *remoteOutput) Write(p []byte) (int, error) {
-	for part := range bytes.Lines(p) {
-		o.line = append(o.line, part...)
-		if bytes.HasSuffix(part, []byte("\n")) || len(o.line) >= maxLine {
-			o.flush()
-		}
-	}
-	return len(p), nil
-}
-
-// pemLine matches a line of a PEM block's content.
-var pemLine = regexp.MustCompile(`[A-Za-z0-9+/]{64}`)
-
-func (o *remoteOutput) flush() {
-	// A remote shell that takes its input for commands quotes each line in an error.
-	line := pemLine.ReplaceAllStringFunc(string(o.line), func(word string) string {
-		if bytes.Contains(o.secret, []byte(word)) {
-			return secret.Redacted
-		}
-		return word
-	})
-	o.line = o.line[:0]
-	indent := len(line) - len(strings.TrimLeft(line, " "))
-	if text := message.OneLine(line); text != "" {
-		fmt.Fprintf(o.out, "  %s%s\n", line[:indent], text)
-	}
+// isEcho reports whether a line is a terminal's echo of the first line of the input.
+func isEcho(line, input []byte) bool {
+	echoed, fromTerminal := bytes.CutSuffix(line, []byte("\r\n"))
+	first, _, _ := bytes.Cut(input, []byte("\n"))
+	return fromTerminal && len(first) > 0 && bytes.HasSuffix(echoed, first)
 }

@@ -6,11 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 )
 
-var secretLine = strings.Repeat("c2VjcmV0", 8)
+// secretLine is shorter than a full line of a bundle, as the last one is.
+const secretLine = "c2VjcmV0c2Vj"
 
 func TestSSH(t *testing.T) {
 	hash := strings.Repeat("0f", 32)
@@ -25,20 +27,30 @@ func TestSSH(t *testing.T) {
 		"an echo of the secret is hidden": {`tee /dev/stderr`, false, "  [redacted]\n", ""},
 		"a hash is shown":                 {`echo ` + hash + ` >&2`, false, "  " + hash + "\n", ""},
 		"escape sequences stay text":      {`printf "a\033[2J\r\n\n  b" >&2`, false, "  a [2J\n    b\n", ""},
+		"an expected error is hidden":     {`echo "error: old news" >&2; echo new >&2`, false, "  new\n", ""},
+		"a terminal ends the command":     {`read line; printf "%s\r\n" $line; exec sleep 600`, false, "", errTerminal.Error()},
 		"ssh fails":                       {`exit 255`, false, "", "ssh cannot connect or log in"},
 		"the remote command fails":        {`echo no >&2; exit 1`, false, "  no\n", "exit status 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var stderr strings.Builder
 			ssh := SSH{Command: "sh -c '" + c.script + "'", Sudo: c.sudo, Stderr: &stderr}
+			command := Command{Line: "run 'a b'", Input: []byte(secretLine + "\n"), Secret: true, Expected: "old news"}
 			got := ""
-			if err := ssh.Run(t.Context(), "b", "run 'a b'", []byte(secretLine+"\n")); err != nil {
+			if _, err := ssh.Run(t.Context(), "b", command); err != nil {
 				got = err.Error()
 			}
 			if stderr.String() != c.stderr || got != c.err {
 				t.Errorf("%q and the error %q, want %q and %q", &stderr, got, c.stderr, c.err)
 			}
 		})
+	}
+}
+
+func TestTheCommandMayBeginWithAssignments(t *testing.T) {
+	ssh := SSH{Command: `AGENT=/run/agent sh -c 'echo $AGENT; echo $0 >&2'`, Stderr: io.Discard}
+	if output, err := ssh.Run(t.Context(), "b", Command{}); err != nil || string(output.Stdout) != "/run/agent\n" || string(output.Stderr) != "b\n" {
+		t.Errorf("%q, %v", output, err)
 	}
 }
 
@@ -53,14 +65,14 @@ func TestAnInterruptionEndsSSH(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	ssh := SSH{Command: `sh -c 'echo connected >&2; exec sleep 600'`, Stderr: writerFunc(func([]byte) { cancel() })}
-	if err := ssh.Run(ctx, "b", "run", nil); !errors.Is(err, context.Canceled) {
+	if _, err := ssh.Run(ctx, "b", Command{Line: "run"}); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }
 
 func TestOutputWithoutLineEndsIsNotHeldBack(t *testing.T) {
 	var out strings.Builder
-	o := remoteOutput{out: &out}
+	o := remoteOutput{onLine: func(line []byte) { out.Write(line) }}
 	for range 3 {
 		fmt.Fprint(&o, strings.Repeat(".", maxLine/2))
 	}

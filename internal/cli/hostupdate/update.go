@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -29,6 +30,17 @@ type Process interface {
 	Reload(ctx context.Context, force bool) ([]string, error)
 }
 
+// Files are the files that this host sends. The methods that take the process's status fail unless that process has
+// accepted the files, and a host could start with them.
+type Files interface {
+	// State returns the files' digest and history.
+	State(context.Context, admin.Status) (_ history.State, warnings []string, _ error)
+	// Record adds the update to the history, as [history.State.Merge] does. It fails if the state has changed.
+	Record(_ context.Context, _ history.State, receivers []history.History) (warnings []string, _ error)
+	// Bundle returns the bundle for a host. peers are the hosts that are not removed, beginning with this one.
+	Bundle(_ context.Context, _ admin.Status, host string, peers []config.HostPeer) (_ []byte, warnings []string, _ error)
+}
+
 // Update is one run of kuberelay hosts update.
 type Update struct {
 	// Own is this host's host file.
@@ -37,23 +49,24 @@ type Update struct {
 	Names []string
 	// NewAuthority also installs this host's CA.
 	NewAuthority bool
+	// Force also overwrites the updates that this host lacks.
+	Force bool
 	// ConfigFlag is the flag that names the configuration file in a shell, after a space; "" for the default file.
 	ConfigFlag string
 
 	Process Process
-	// Bundle returns the bundle for a host, with warnings. peers are the hosts that are not removed. It fails
-	// unless the process with the given status has accepted the bundle's files.
-	Bundle func(_ context.Context, host string, peers []config.HostPeer, _ admin.Status) (_ []byte, warnings []string, _ error)
+	Files   Files
 	// Remote is like [SSH.Run].
-	Remote func(ctx context.Context, host, command string, input []byte) error
+	Remote func(ctx context.Context, host string, _ Command) (Output, error)
 	// Out gets a line for each host, and Err the progress and warnings.
 	Out, Err io.Writer
 
 	warned []string
+	failed []string // the names of the hosts that could not be asked or updated
 }
 
-// Run reloads this host, updates one host after the other, and waits until they agree. It goes on after a host's
-// failure. The error names each host that is not up to date.
+// Run reloads this host, asks all hosts for their updates, updates one after the other, and waits until they agree.
+// It goes on after a host's failure. The error names each host that is not up to date.
 func (u *Update) Run(ctx context.Context) error {
 	status, err := u.Process.Status(ctx)
 	if err != nil {
@@ -70,10 +83,14 @@ func (u *Update) Run(ctx context.Context) error {
 	if len(u.Names) == 0 {
 		problems = u.reportUnlisted(status)
 	}
-	updated, failed, err := u.updateEach(ctx, targets)
-	if len(failed) > 0 {
+	var updated []config.HostPeer
+	ready, err := u.prepare(ctx, targets)
+	if err == nil {
+		updated, err = u.forEach(ctx, ready, u.updateHost)
+	}
+	if len(u.failed) > 0 {
 		problems = append(problems, fmt.Errorf("the update of %s has failed: correct the cause above, and run this command again",
-			message.List(failed)))
+			message.List(u.failed)))
 	}
 	if err == nil {
 		err = u.awaitAgreement(ctx, updated)
@@ -108,24 +125,35 @@ func (u *Update) reportUnlisted(s admin.Status) (problems []error) {
 // remoteError is the failure of one host. Any other error is this host's, and would recur for the next one.
 type remoteError struct{ error }
 
-// updateEach returns the hosts that took their files, and the names of those that failed. After an error, it
-// leaves the remaining hosts out.
-func (u *Update) updateEach(ctx context.Context, targets []config.HostPeer) (updated []config.HostPeer, failed []string, _ error) {
-	for i, p := range targets {
-		switch err := u.updateHost(ctx, p); {
+// forEach calls do for one host after the other, and returns those for which it has succeeded. After an error other
+// than a [remoteError], it leaves the remaining hosts out.
+func (u *Update) forEach(
+	ctx context.Context, hosts []config.HostPeer, do func(context.Context, config.HostPeer) error,
+) (succeeded []config.HostPeer, _ error) {
+	for i, p := range hosts {
+		switch err := do(ctx, p); {
 		case err == nil:
-			fmt.Fprintf(u.Out, "%s: updated\n", p.Name)
-			updated = append(updated, p)
+			succeeded = append(succeeded, p)
 		case ctx.Err() != nil:
-			return updated, failed, fmt.Errorf("interrupted, so %s may be out of date: run this command again", namesOf(targets[i:]))
+			return succeeded, fmt.Errorf("interrupted, so %s may be out of date: run this command again", namesOf(hosts[i:]))
 		case errors.As(err, new(remoteError)):
 			fmt.Fprintf(u.Out, "%s: failed: %v\n", p.Name, err)
-			failed = append(failed, p.Name)
+			u.failed = append(u.failed, p.Name)
 		default:
-			return updated, failed, fmt.Errorf("cannot update %s: %w", namesOf(targets[i:]), err)
+			return succeeded, fmt.Errorf("cannot update %s: %w", namesOf(hosts[i:]), err)
 		}
 	}
-	return updated, failed, nil
+	return succeeded, nil
+}
+
+// warn prints each warning once.
+func (u *Update) warn(warnings ...string) {
+	for _, warning := range warnings {
+		if !slices.Contains(u.warned, warning) {
+			u.warned = append(u.warned, warning)
+			fmt.Fprintln(u.Err, "warning: "+warning)
+		}
+	}
 }
 
 func namesOf(hosts []config.HostPeer) string {
@@ -134,41 +162,6 @@ func namesOf(hosts []config.HostPeer) string {
 		names = append(names, p.Name)
 	}
 	return message.List(names)
-}
-
-func (u *Update) updateHost(ctx context.Context, p config.HostPeer) error {
-	if u.NewAuthority { // renew takes a new CA and a configuration only one after the other
-		if err := u.send(ctx, p, "the CA", "--new-authority"); err != nil {
-			return err
-		}
-	}
-	return u.send(ctx, p, "the configuration", "--with-config")
-}
-
-// send pipes a new bundle to kuberelay renew on a host.
-func (u *Update) send(ctx context.Context, p config.HostPeer, what, flag string) error {
-	status, err := u.Process.Status(ctx) // the previous host may have taken minutes
-	if err != nil {
-		return err
-	}
-	if isRemoved(p, status) {
-		return remoteError{errors.New("it has just been removed from the installation")}
-	}
-	bundle, warnings, err := u.Bundle(ctx, p.Name, Targets(u.Own, status), status)
-	if err != nil {
-		return err
-	}
-	for _, warning := range warnings {
-		if !slices.Contains(u.warned, warning) {
-			u.warned = append(u.warned, warning)
-			fmt.Fprintln(u.Err, "warning: "+warning)
-		}
-	}
-	fmt.Fprintf(u.Err, "Sending %s to %s\n", what, p.Name)
-	if err := u.Remote(ctx, p.Name, "kuberelay renew "+flag+u.ConfigFlag+" -", bundle); err != nil {
-		return remoteError{err}
-	}
-	return nil
 }
 
 // awaitAgreement waits until the hosts that are in contact have this host's configuration.

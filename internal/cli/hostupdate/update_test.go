@@ -13,9 +13,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 )
 
-// installation is the first host a, whose configuration the hosts b and c lack. A host that is updated agrees
+// installation is the host a, whose configuration the hosts b and c lack. A host that is updated agrees
 // a second later.
 type installation struct {
 	Update
@@ -24,13 +25,20 @@ type installation struct {
 	// onSend, unless nil, is the remote command. Without an error, the host agrees if it returns true.
 	onSend   func(host string) (bool, error)
 	agreesAt map[string]time.Time
-	sent     []string
-	output   strings.Builder
-	cancel   context.CancelFunc
+	// onAsk, unless nil, replies to the question, and onResult changes the output of a successful remote command.
+	onAsk                          func(host string) (Output, error)
+	onResult                       func(*Output)
+	own                            history.State
+	recorded                       bool
+	stateErr, recordErr, bundleErr error
+	warnings                       []string
+	sent                           []string
+	output                         strings.Builder
+	cancel                         context.CancelFunc
 }
 
 func newInstallation() *installation {
-	in := &installation{agreesAt: map[string]time.Time{}}
+	in := &installation{agreesAt: map[string]time.Time{}, own: stateOf("a")}
 	in.status = admin.Status{Config: &admin.ConfigStatus{Hash: "new"}, Peers: []admin.PeerStatus{
 		{Name: "a", Self: true, State: admin.PeerAlive},
 		{Name: "b", State: admin.PeerAlive, ConfigHash: "old"},
@@ -38,10 +46,7 @@ func newInstallation() *installation {
 	}}
 	in.Update = Update{
 		Own:     &config.Host{Name: "a", Path: "host.yaml", Peers: []config.HostPeer{{Name: "b"}, {Name: "c"}}},
-		Process: in, Remote: in.remote, Out: &in.output, Err: &in.output,
-		Bundle: func(_ context.Context, host string, peers []config.HostPeer, _ admin.Status) ([]byte, []string, error) {
-			return fmt.Appendf(nil, "%s of %s", host, namesOf(peers)), nil, nil
-		},
+		Process: in, Files: in, Remote: in.remote, Out: &in.output, Err: &in.output,
 	}
 	return in
 }
@@ -57,8 +62,60 @@ func (in *installation) Status(context.Context) (admin.Status, error) {
 
 func (in *installation) Reload(context.Context, bool) ([]string, error) { return nil, in.reloadErr }
 
-func (in *installation) remote(_ context.Context, host, command string, bundle []byte) (err error) {
-	in.sent = append(in.sent, fmt.Sprintf("%s: %s < %s", host, strings.TrimPrefix(command, "kuberelay renew "), bundle))
+func (in *installation) State(context.Context, admin.Status) (history.State, []string, error) {
+	return in.own, nil, in.stateErr
+}
+
+func (in *installation) Record(context.Context, history.State, []history.History) ([]string, error) {
+	in.recorded = true
+	return nil, in.recordErr
+}
+
+func (in *installation) Bundle(_ context.Context, _ admin.Status, host string, peers []config.HostPeer) ([]byte, []string, error) {
+	return fmt.Appendf(nil, "%s of %s", host, namesOf(peers)), in.warnings, in.bundleErr
+}
+
+// stateOf returns the state of a host that has sent a version of its files for each letter.
+func stateOf(versions string) (s history.State) {
+	for _, version := range versions {
+		s.Digest = string(version)
+		s.History = s.Next()
+	}
+	return s
+}
+
+// replying returns an onAsk for hosts with the given versions.
+func replying(versions map[string]string) func(string) (Output, error) {
+	return func(host string) (Output, error) {
+		return Output{Stdout: history.Reply{Host: host, State: stateOf(versions[host])}.Encode()}, nil
+	}
+}
+
+// onlyC returns an onAsk with which the host c has a result, and the others have no history.
+func onlyC(output Output, err error) func(string) (Output, error) {
+	return func(host string) (Output, error) {
+		if host == "c" {
+			return output, err
+		}
+		return replying(nil)(host)
+	}
+}
+
+func (in *installation) remote(_ context.Context, host string, c Command) (output Output, err error) {
+	if string(c.Input) == history.Question {
+		if in.onAsk == nil {
+			return replying(nil)(host)
+		}
+		return in.onAsk(host)
+	}
+	if !in.recorded || !c.Secret {
+		return output, errors.New("the bundle is not recorded, or not redacted")
+	}
+	in.sent = append(in.sent, fmt.Sprintf("%s: %s < %s", host, strings.TrimPrefix(c.Line, "kuberelay renew "), c.Input))
+	output.Stderr = []byte(RenewedLine)
+	if in.onResult != nil {
+		in.onResult(&output)
+	}
 	agrees := true
 	if in.onSend != nil {
 		agrees, err = in.onSend(host)
@@ -66,11 +123,11 @@ func (in *installation) remote(_ context.Context, host, command string, bundle [
 	if agrees && err == nil {
 		in.agreesAt[host] = time.Now().Add(time.Second)
 	}
-	return err
+	return output, err
 }
 
 func TestUpdate(t *testing.T) {
-	const toB, toC = "b: --with-config - < b of b, c", "c: --with-config - < c of b, c"
+	const toB, toC = "b: --with-config - < b of a, b, c", "c: --with-config - < c of a, b, c"
 	type sent = []string
 	for name, c := range map[string]struct {
 		prepare func(*installation)
@@ -91,14 +148,14 @@ func TestUpdate(t *testing.T) {
 			func(in *installation) {
 				in.Names, in.NewAuthority, in.ConfigFlag = []string{"b"}, true, " --config=/k"
 			},
-			sent{"b: --new-authority --config=/k - < b of b, c", "b: --with-config --config=/k - < b of b, c"}, "<nil>", time.Second,
+			sent{"b: --new-authority --config=/k - < b of a, b, c", "b: --with-config --config=/k - < b of a, b, c"}, "<nil>", time.Second,
 		},
 		"a host that refuses the CA gets no configuration": {
 			func(in *installation) {
 				in.Names, in.NewAuthority = []string{"b"}, true
 				in.onSend = func(string) (bool, error) { return false, errors.New("no") }
 			},
-			sent{"b: --new-authority - < b of b, c"}, "the update of b has failed", 0,
+			sent{"b: --new-authority - < b of a, b, c"}, "the update of b has failed", 0,
 		},
 		"it goes on after a failure": {
 			func(in *installation) {
@@ -123,21 +180,75 @@ func TestUpdate(t *testing.T) {
 		"nothing is sent if the reload fails": {
 			func(in *installation) { in.reloadErr = errors.New("line 3") }, nil, "no host was updated, .*: line 3", 0,
 		},
+		"nobody is asked if this host's files are unusable": {
+			func(in *installation) { in.stateErr = errors.New("empty token") }, nil, "^cannot update b, c: empty token$", 0,
+		},
+		"nothing is sent if the files change meanwhile": {
+			func(in *installation) { in.recordErr = errors.New("changed") }, nil, "no host was updated: changed$", 0,
+		},
 		"nothing is sent without a bundle": {
-			func(in *installation) {
-				in.Bundle = func(context.Context, string, []config.HostPeer, admin.Status) ([]byte, []string, error) {
-					return nil, nil, errors.New("empty token")
-				}
-			},
-			nil, "^cannot update b, c: empty token$", 0,
+			func(in *installation) { in.bundleErr = errors.New("empty token") }, nil, "\ncannot update b, c: empty token$", 0,
 		},
 		"a warning is shown once": {
+			func(in *installation) { in.warnings = []string{"w"} },
+			sent{toB, toC}, "^[^:]*warning: w\n[^:]*: updated\n[^:]*: updated\n[^:]*$", time.Second,
+		},
+		"one host with a later update stops all": {
+			func(in *installation) { in.onAsk = replying(map[string]string{"b": "a", "c": "ab"}) },
+			nil, "backup:\n  c: last update 2000-01-01 00:00 UTC\nFirst .*must not get the CA key.*one of them that you trust.*add --force here", 0,
+		},
+		"diverged histories need a choice": {
 			func(in *installation) {
-				in.Bundle = func(context.Context, string, []config.HostPeer, admin.Status) ([]byte, []string, error) {
-					return []byte("x"), []string{"w"}, nil
+				in.own, in.onAsk = stateOf("ac"), replying(map[string]string{"b": "acd", "c": "ab"})
+			},
+			nil, "  b: [^;]*  c: [^\n]*; it also lacks .*diverged.*run there: kuberelay hosts update --force", 0,
+		},
+		"--force names what it undoes": {
+			func(in *installation) { in.Force, in.onAsk = true, replying(map[string]string{"c": "ab"}) },
+			sent{toB, toC}, "warning: --force undoes the updates that c has.*<nil>", time.Second,
+		},
+		"an earlier release has no objection": {
+			func(in *installation) {
+				in.onAsk = onlyC(Output{Stderr: []byte("error: this is not a bundle, or its beginning is missing: …")}, errors.New("exit status 1"))
+			},
+			sent{toB, toC}, "warning: c runs an earlier release.*<nil>", time.Second,
+		},
+		"an unreachable host gets nothing": {
+			func(in *installation) { in.onAsk = onlyC(Output{}, errors.New("no route")) },
+			sent{toB}, "c: failed: no route\n.*b: updated.*the update of c has failed", time.Second,
+		},
+		"a login that runs nothing gets nothing": {
+			func(in *installation) {
+				in.onAsk = onlyC(Output{Stdout: []byte(strings.Repeat("Welcome\n", 100) + "Log in as admin.\n")}, nil)
+			},
+			sent{toB}, "has\n  Welcome\n  Log in as admin.\nc: failed: the login has not run", time.Second,
+		},
+		"another host than the listed one gets nothing": {
+			func(in *installation) { in.onAsk = onlyC(Output{Stdout: history.Reply{Host: "d"}.Encode()}, nil) },
+			sent{toB}, `c: failed: ssh leads to the host "d"`, time.Second,
+		},
+		"a host is not updated without its result": {
+			func(in *installation) { in.onResult = func(o *Output) { *o = Output{} } },
+			sent{toB, toC}, "the update of b, c has failed", 0,
+		},
+		"the result may be on standard output": {
+			func(in *installation) { in.onResult = func(o *Output) { *o = Output{Stdout: []byte(UpToDateLine)} } },
+			sent{toB, toC}, "<nil>", time.Second,
+		},
+		"an interruption of the questions changes nothing": {
+			func(in *installation) {
+				in.onAsk = func(string) (Output, error) {
+					in.cancel()
+					return Output{}, context.Canceled
 				}
 			},
-			sent{"b: --with-config - < x", "c: --with-config - < x"}, "^warning: w\n[^:]*: updated\n[^:]*: updated\n[^:]*$", time.Second,
+			nil, "interrupted, so no host was updated", 0,
+		},
+		"a removed sender is no peer of the others": {
+			func(in *installation) {
+				in.Names, in.status.RemovedHosts = []string{"b"}, []admin.RemovedHost{{Name: "a"}}
+			},
+			sent{"b: --with-config - < b of b, c"}, "<nil>", time.Second,
 		},
 		"a mistyped name refuses all": {
 			func(in *installation) { in.Names = []string{"b", "cc"} }, nil, `no host "cc" in host.yaml, which lists b, c`, 0,
@@ -150,7 +261,7 @@ func TestUpdate(t *testing.T) {
 				in.status.Peers[2].State = admin.PeerRemoved
 				in.status.RemovedHosts = []admin.RemovedHost{{Name: "c"}}
 			},
-			sent{"b: --with-config - < b of b"}, "<nil>", time.Second,
+			sent{"b: --with-config - < b of a, b"}, "<nil>", time.Second,
 		},
 		"a removed host gets nothing by its name": {
 			func(in *installation) {
@@ -163,7 +274,7 @@ func TestUpdate(t *testing.T) {
 				in.status.Peers = in.status.Peers[:2]
 				in.status.RemovedHosts = []admin.RemovedHost{{Name: "node-c", URLs: []string{"https://c:8443"}}}
 			},
-			sent{"b: --with-config - < b of b"}, "<nil>", time.Second,
+			sent{"b: --with-config - < b of a, b"}, "<nil>", time.Second,
 		},
 		"a host that is removed meanwhile gets nothing": {
 			func(in *installation) {

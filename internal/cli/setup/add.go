@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -35,6 +35,8 @@ type Added struct {
 	Warnings []string
 	// Proxies are the egress proxies in the clusters' kubeconfigs. The new host uses them too.
 	Proxies []EgressProxy
+	// OthersLackIt is true if the installation has further hosts, which do not list the new one yet.
+	OthersLackIt bool
 }
 
 // Add makes the bundle for a new host, and adds the host to this host's peers.
@@ -62,11 +64,16 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err != nil {
 		return r, err
 	}
+	r.OthersLackIt = len(others) > 0 && !o.isMember(cfg.Host, r.Host)
+	if own := (config.HostPeer{Name: cfg.Host.Name, Address: cfg.Host.Address}); !o.removed(own) {
+		others = slices.Insert(others, 0, own)
+	}
 	b, err := collectBundle(o.Config, text, cfg, a, r.Host, others)
 	if err != nil {
 		return r, err
 	}
-	r.Warnings = b.warnings()
+	b.addServers(o.Config, cfg)
+	r.Warnings = append(b.warnings(), b.addRecord()...)
 	if _, known := o.Known[r.Host.Node()]; o.Replace && !known && !o.isMember(cfg.Host, r.Host) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("there was no host %s to replace, so it was added: if the name is mistyped, run kuberelay hosts remove %[1]s",
 			r.Host.Name))
@@ -78,15 +85,18 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 				current.Name, r.Host.Address, current.Address))
 		}
 	}
+	undo, err := editPeers(cfg.Host.Path, o.removed, config.HostPeer{Name: r.Host.Name, Address: r.Host.Address})
+	if err != nil {
+		return r, err
+	}
+	saved, _ := history.Read(b.ConfigDirectory) // addHistory warns
+	r.Warnings = append(r.Warnings, b.addHistory(cfg)...)
 	encoded, err := b.encode()
-	if err != nil {
-		return r, err
+	if err == nil {
+		err = o.Print(encoded)
 	}
-	undo, err := editPeers(cfg.Host.Path, o.removed, r.Host)
 	if err != nil {
-		return r, err
-	}
-	if err := o.Print(encoded); err != nil {
+		saveHistory(b.ConfigDirectory, secretsOwner(o.Config, cfg), saved) // if it fails, so has addHistory
 		return r, errors.Join(err, undo())
 	}
 	return r, nil
@@ -109,33 +119,6 @@ func dirFlag(file string) string {
 		return ""
 	}
 	return " --dir=" + message.ShellWord(dir)
-}
-
-// loadCA loads the CA from the directory of a configuration file. It fails if this host cannot write bundles. peers
-// are those of own that are not known to be removed.
-func loadCA(configPath string, own *config.Host, peers []config.HostPeer) (*authority.Authority, error) {
-	a, err := authority.Load(filepath.Dir(configPath))
-	switch {
-	case errors.Is(err, authority.ErrNoKey) && len(peers) > 0 && peers[0] == own.Peers[0]:
-		err = fmt.Errorf("%w: run this command on %s, or wherever kuberelay init was run; if that host is lost, restore the key from your backup",
-			err, peers[0].Name)
-	case errors.Is(err, authority.ErrNoKey):
-		err = fmt.Errorf("%w: run this command on the host that has it, which is where kuberelay init was run; if that host is lost, restore the key from your backup", err)
-	case err == nil && len(own.Directories) > 0:
-		err = fmt.Errorf("this host joined with another directory than %s, which the configuration names: run this command on one that has its files there",
-			own.Directories[0].From)
-	}
-	return a, err
-}
-
-// CheckFirstHost returns an error on a host whose changes cannot reach the other hosts, and would be overwritten by
-// their next update. A single machine passes.
-func CheckFirstHost(configPath string, cfg *config.Configuration) error {
-	if cfg.Host == nil {
-		return nil
-	}
-	_, err := loadCA(configPath, cfg.Host, nil)
-	return err
 }
 
 // readConfiguration reads a configuration file, but not its secrets, which may belong to another user.

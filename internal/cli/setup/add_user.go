@@ -38,7 +38,8 @@ type UserOptions struct {
 	// CheckNewClient, unless nil, is called first if the user has no client yet. If it fails, nothing is changed.
 	CheckNewClient func(*AddedUser) error
 	// Issue gives a user with Auth the certificate or token, before PrintRoles. If it fails, nothing is changed.
-	Issue func(*AddedUser) error
+	// It returns the cluster in which the kubeconfig starts.
+	Issue func(*AddedUser) (start string, _ error)
 }
 
 // AddedUser says what was added.
@@ -66,6 +67,7 @@ type addition struct {
 	cluster *config.Cluster
 	client  int // the index of the user's client; -1 if it is new
 	files   []replacement
+	start   string // from Issue
 }
 
 // AddUser gives a user a grant, or renews the user's stored credential. After an error, all files
@@ -87,6 +89,9 @@ func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
 	if err := a.run(ctx); err != nil {
 		return nil, errors.Join(err, a.disk.undo())
 	}
+	if a.client < 0 { // an earlier user may have had the name
+		a.Warnings = append(a.Warnings, e.recordStart(a.Client, a.start)...)
+	}
 	return &a.AddedUser, nil
 }
 
@@ -101,7 +106,7 @@ func (a *addition) chooseClient() error {
 			"to replace a lost certificate or token, use kuberelay users reissue", name)
 	case a.options.Auth != "":
 		a.Client = name
-		return CheckFirstHost(a.path, a.old)
+		return CheckCAKey(a.path, a.old)
 	case a.client >= 0:
 		c := &a.old.Clients[a.client]
 		a.Name = userOf(c)
@@ -146,9 +151,9 @@ func (a *addition) run(ctx context.Context) error {
 }
 
 // handOut comes after all checks, because the roles may be piped to kubectl apply.
-func (a *addition) handOut() error {
+func (a *addition) handOut() (err error) {
 	if a.options.Auth != "" {
-		if err := a.options.Issue(&a.AddedUser); err != nil {
+		if a.start, err = a.options.Issue(&a.AddedUser); err != nil {
 			return err
 		}
 	}
@@ -262,11 +267,13 @@ func (a *addition) newMatch() string {
 // cluster's other impersonated clients.
 func (a *addition) chooseImpersonation() error {
 	var credentials, policies []string
+	onlyPrograms := true
 	for i := range a.old.Clients {
 		for _, g := range a.old.Clients[i].Grants {
 			if a.isOrdinary(g) && g.Impersonate.User != "" {
 				credentials = append(credentials, g.Credential)
 				policies = append(policies, g.Policy)
+				onlyPrograms = onlyPrograms && isProgram(&a.old.Clients[i])
 			}
 		}
 	}
@@ -283,12 +290,36 @@ func (a *addition) chooseImpersonation() error {
 	default:
 		a.Credential = credentials[0]
 	}
-	if policies = slices.Compact(policies); len(policies) != 1 {
-		policies = []string{readOnly}
+	if err := a.choosePolicy(slices.Compact(policies), onlyPrograms); err != nil {
+		return err
 	}
-	a.Policy = cmp.Or(a.options.Policy, policies[0])
 	a.Warnings = append(a.Warnings, narrowerThanRole(a.Policy, a.options.ClusterRole)...)
 	return nil
+}
+
+// choosePolicy gives the user the policy that all others have, or else read-only. A policy that only programs have was
+// not chosen for people.
+func (a *addition) choosePolicy(others []string, onlyPrograms bool) error {
+	program := a.options.Auth == AuthToken || a.client >= 0 && isProgram(&a.old.Clients[a.client])
+	switch {
+	case a.options.Policy != "":
+		a.Policy = a.options.Policy
+	case len(others) != 1:
+		a.Policy = readOnly
+	case program || !onlyPrograms:
+		a.Policy = others[0]
+	case others[0] == everything || others[0] == readOnly:
+		a.Policy = readOnly
+	default: // read-only may allow more than that policy
+		return fmt.Errorf("only programs use the cluster %s so far, with the policy %s: choose the policy of %s with --policy, such as %s",
+			a.Cluster, others[0], a.Name, readOnly)
+	}
+	return nil
+}
+
+// isProgram reports whether a client authenticates only with tokens.
+func isProgram(c *config.Client) bool {
+	return !slices.ContainsFunc(c.Match, func(m identify.Match) bool { return !isToken(m) })
 }
 
 // checkAccount looks the users up, as a reload does. It rejects the user nobody, and a UID shared by two clients.

@@ -30,7 +30,7 @@ func TestRemovingTheUserWithTheAnchorsLeavesTheOthersAsTheyWere(t *testing.T) {
 func TestChangingAPeerLeavesItsAliasesAsTheyWere(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "host.yaml")
 	write(t, file, "---\n---\npeers:\n- &a {name: a, address: &ip 10.0.0.1}\n- {<<: *a, name: b}\nname: c\naddress: *ip\n---\n")
-	must(editPeers(file, func(config.HostPeer) bool { return false }, &config.Host{Name: "a", Address: "10.0.0.2"}))
+	must(editPeers(file, func(config.HostPeer) bool { return false }, config.HostPeer{Name: "a", Address: "10.0.0.2"}))
 	var got config.Host
 	must(strictyaml.Decode(must(os.ReadFile(file)), &got))
 	want := []config.HostPeer{{Name: "a", Address: "10.0.0.2"}, {Name: "b", Address: "10.0.0.1"}}

@@ -14,6 +14,7 @@ import (
 	"strconv"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 )
 
 // A bundle is stored data: every later release must open each version. It is one PEM block, whose
@@ -46,6 +47,17 @@ type bundle struct {
 	Files []bundleFile `json:"files"`
 	// Needs are the paths of files that the operator must provide.
 	Needs []string `json:"needs,omitempty"`
+
+	// Releases up to v0.14.0 neither write nor read the following fields.
+
+	// Servers has each cluster's files for the state directory, by name: see [discovery.ExportCache].
+	Servers []map[string][]byte `json:"servers,omitempty"`
+	// Certificates is the record of the users' certificates: see [issued.Export].
+	Certificates []json.RawMessage `json:"certificates,omitzero"`
+	// Sender is the state of the host that wrote the bundle.
+	Sender *history.State `json:"sender,omitempty"`
+	// Force tells the receiver not to compare that with its own. It is no flag, which an earlier release would refuse.
+	Force bool `json:"force,omitempty"`
 }
 
 type bundlePeer struct {
@@ -90,7 +102,7 @@ func readBundle(r io.Reader) (*bundle, error) {
 	}
 	version, err := strconv.Atoi(block.Headers["Version"])
 	if version > bundleVersion {
-		return nil, fmt.Errorf("the bundle has format version %d, and this kuberelay reads up to version %d: install the release that the first host runs",
+		return nil, fmt.Errorf("the bundle has format version %d, and this kuberelay reads up to version %d: install the release of the host that wrote it",
 			version, bundleVersion)
 	}
 	b := new(bundle)
@@ -101,8 +113,15 @@ func readBundle(r io.Reader) (*bundle, error) {
 	return b, nil
 }
 
-// confined reports whether all of the bundle's files are inside the configuration's directory.
+// confined reports whether all of the bundle's files are inside their directories.
 func (b *bundle) confined() bool {
+	for _, files := range b.Servers {
+		for name := range files {
+			if !filepath.IsLocal(name) {
+				return false
+			}
+		}
+	}
 	outside := func(f bundleFile) bool { return !filepath.IsLocal(f.Name) }
 	relative := func(dir string) bool { return dir != "" && !filepath.IsAbs(dir) }
 	return filepath.IsAbs(b.ConfigDirectory) && filepath.IsLocal(b.HostFile) && !outside(b.Config) &&

@@ -14,19 +14,25 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 )
 
-// collectBundle collects the files for the host h. text is the content of the configuration file, and cfg its parsed
-// form. others are the hosts besides h and this one.
-func collectBundle(
-	configPath string, text []byte, cfg *config.Configuration, a *authority.Authority, h *config.Host, others []config.HostPeer,
-) (*bundle, error) {
-	b := &bundle{
-		Name: h.Name, Address: h.Address, Peers: []bundlePeer{{cfg.Host.Name, cfg.Host.Address}},
+// emptyBundle returns a bundle for no host yet, which has only the configuration. text is the content of that file,
+// and cfg its parsed form.
+func emptyBundle(configPath string, text []byte, cfg *config.Configuration) *bundle {
+	return &bundle{
 		ConfigDirectory: filepath.Dir(configPath), RunDirectory: directoryOf(cfg.Admin.ControlSocket),
 		LogDirectory: directoryOf(cfg.Audit.File), StateDirectory: directoryOf(cfg.StateFile),
 		Config:   bundleFile{Name: filepath.Base(configPath), Secret: private(configPath), Content: text},
 		HostFile: filepath.Base(cfg.HostFile),
 	}
-	for _, p := range others {
+}
+
+// collectBundle collects the files for the host h, whose peers are given.
+func collectBundle(
+	configPath string, text []byte, cfg *config.Configuration, a *authority.Authority, h *config.Host, peers []config.HostPeer,
+) (*bundle, error) {
+	b := emptyBundle(configPath, text, cfg)
+	b.Name = h.Name
+	b.Address = h.Address
+	for _, p := range peers {
 		b.Peers = append(b.Peers, bundlePeer(p))
 	}
 	return b, errors.Join(b.addCertificates(cfg, a, h), b.addFiles(cfg, a))
@@ -91,12 +97,18 @@ func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authori
 	return nil
 }
 
-// addFiles adds the files that are the same on all hosts.
+// addFiles adds the files that are the same on all hosts. a is nil if the bundle will not be sent.
 func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) error {
-	keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
+	hasKey := func([]byte) bool { return false }
+	if a != nil {
+		keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
+		hasKey = func(content []byte) bool { return bytes.Contains(content, keyLine) }
+	}
 	paths := append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile))
-	if record := filepath.Join(b.ConfigDirectory, portsFile); fileExists(record) {
-		paths = append(paths, record)
+	for _, name := range []string{portsFile, startsFile} {
+		if record := filepath.Join(b.ConfigDirectory, name); fileExists(record) {
+			paths = append(paths, record)
+		}
 	}
 	for _, path := range paths {
 		name, inside := b.name(path)
@@ -114,7 +126,7 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 		if len(bytes.TrimSpace(content)) == 0 && containsFile(verbatimFiles(cfg), path) {
 			return fmt.Errorf("%s is empty, and would replace the other host's copy: restore it first, for example from that host", path)
 		}
-		if name == authority.KeyFile || bytes.Contains(content, keyLine) {
+		if name == authority.KeyFile || hasKey(content) {
 			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
 		}
 		if pemcert.HasKey(content) && isOnlyCAFile(cfg, path) {

@@ -80,7 +80,7 @@ func (r *renewal) withCurrentNames(c certificate, old *x509.Certificate) *x509.C
 // warnOfMissingNames says which of this host's names a bundle's certificate is not valid for.
 func (r *renewal) warnOfMissingNames(c certificate, bundled *x509.Certificate) {
 	for _, name := range r.withCurrentNames(c, bundled).DNSNames[len(bundled.DNSNames):] {
-		r.warn("%s is not valid for the name %s, which its listener has: add the name to the first host's configuration, and write a new bundle",
+		r.warn("%s is not valid for the name %s, which its listener has: add the name to the configuration on the host with the CA key, and write a new bundle",
 			c.certFile, name)
 	}
 }

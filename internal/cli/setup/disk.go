@@ -144,6 +144,20 @@ func secretsOwner(file string, cfg *config.Configuration) *Owner {
 	return nil
 }
 
+// CanCheckStart reports whether a command can load a configuration's files as its daemon would. It cannot if a file
+// exists only while the service runs, or if the secrets belong to another user, who is not known to run the daemon.
+func CanCheckStart(file string, cfg *config.Configuration) bool {
+	paths := sharedFiles(cfg)
+	for _, c := range hostCertificates(cfg) {
+		paths = append(paths, c.certFile, c.keyFile)
+	}
+	if slices.ContainsFunc(paths, isFromSystemd) {
+		return false
+	}
+	owner := secretsOwner(file, cfg)
+	return owner == nil || owner.UID == os.Geteuid() || daemonuser.Of(file) != nil
+}
+
 func (d *disk) undo() (err error) {
 	for _, path := range slices.Backward(d.created) {
 		err = errors.Join(err, os.Remove(path))

@@ -4,7 +4,7 @@
 // permissions, the files that kuberelay serve needs, and the roles to apply. It copies no credential of
 // the administrator. [AddCluster] does the same for a further cluster, and [RemoveCluster] undoes that.
 // [AddUser], [ReissueUser] and [RemoveUser] change the users, and the credentials that are stored for them.
-// [Grow] prepares an existing installation for further hosts, [Add] makes the bundle for one, [UpdateBundle] a
+// [Grow] prepares an existing installation for further hosts, [Add] makes the bundle for one, [Sender] a
 // later one, and [Join] installs a bundle. Each does all of its work or leaves nothing behind.
 //
 // With [Options.OwnCredentials], [Run] instead keeps the kubeconfig's credential for health checks.

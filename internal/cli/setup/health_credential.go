@@ -63,7 +63,7 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 		return err
 	}
 	r.Configuration = cfg
-	d.installConfig(r.Config, false, text)
+	d.installAtomically(r.Config, false, text)
 	if d.err != nil {
 		return d.err
 	}

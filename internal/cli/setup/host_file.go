@@ -36,9 +36,9 @@ address: %q    # where the other hosts reach it
 	return b.Bytes()
 }
 
-// editPeers removes the unwanted peers from a host file. It also adds or updates a peer, unless added is nil.
+// editPeers removes the unwanted peers from a host file. It also adds or updates the given peers.
 // undo restores the file.
-func editPeers(path string, unwanted func(config.HostPeer) bool, added *config.Host) (undo func() error, err error) {
+func editPeers(path string, unwanted func(config.HostPeer) bool, added ...config.HostPeer) (undo func() error, err error) {
 	before, err := strictyaml.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -52,13 +52,13 @@ func editPeers(path string, unwanted func(config.HostPeer) bool, added *config.H
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	file.root.removeItems("peers", func(i int) bool { return unwanted(h.Peers[i]) })
-	if added != nil {
-		kept := slices.DeleteFunc(h.Peers, unwanted)
+	kept := slices.DeleteFunc(h.Peers, unwanted)
+	for _, peer := range added {
 		peers := file.root.list("peers")
-		if i := slices.IndexFunc(kept, func(p config.HostPeer) bool { return p.Name == added.Name }); i >= 0 {
-			peers.item(i).set("address", fmt.Sprintf("%q", added.Address))
+		if i := slices.IndexFunc(kept, func(p config.HostPeer) bool { return p.Name == peer.Name }); i >= 0 {
+			peers.item(i).set("address", fmt.Sprintf("%q", peer.Address))
 		} else {
-			peers.add(fmt.Sprintf("{name: %q, address: %q}", added.Name, added.Address))
+			peers.add(fmt.Sprintf("{name: %q, address: %q}", peer.Name, peer.Address))
 		}
 	}
 	after, err := file.encode()
@@ -86,6 +86,6 @@ func RemovePeer(ctx context.Context, h *config.Host, configPath, name string) er
 		return err
 	}
 	defer unlock()
-	_, err = editPeers(h.Path, isRemoved, nil)
+	_, err = editPeers(h.Path, isRemoved)
 	return err
 }

@@ -129,14 +129,15 @@ func TestThreeHostsHaveOneConfiguration(t *testing.T) {
 		for path, content := range files {
 			name := filepath.Base(path)
 			same := content == own[filepath.Join(filepath.Dir(first.Config), name)]
-			if i > 0 && path != dir && same != slices.Contains([]string{"config.yaml", "prod.token", "gossip.key", "authority.crt", "kubeconfig"}, name) {
+			if i > 0 && path != dir && same != slices.Contains([]string{"config.yaml", "prod.token", "gossip.key", "authority.crt", "kubeconfig",
+				"updates.json", "certificates"}, name) {
 				t.Errorf("%s: the same as on the first host: %v", path, same)
 			}
 			if i > 0 && strings.Contains(content, own[first.AuthorityKey]) {
 				t.Errorf("%s has the authority's key", path)
 			}
 			wantMode := fs.FileMode(0o644)
-			if strings.HasSuffix(name, ".key") || strings.HasPrefix(name, "prod.") {
+			if strings.HasSuffix(name, ".key") || strings.HasPrefix(name, "prod.") || name == "updates.json" {
 				wantMode = 0o600
 			}
 			if info := must(os.Stat(path)); !info.IsDir() && info.Mode() != wantMode {
@@ -202,7 +203,7 @@ func TestABadBundleLeavesNothing(t *testing.T) {
 		"a line is lost":   {bytes.Join(slices.Delete(slices.Clone(lines), 20, 21), nil), "incomplete or was altered"},
 		"altered":          {bytes.Replace(good, lines[20], bytes.ToLower(lines[20]), 1), "incomplete or was altered"},
 		"two bundles":      {slices.Concat(good, good), "incomplete or was altered"},
-		"newer":            {bytes.Replace(good, []byte("Version: 1"), []byte("Version: 2"), 1), "install the release that the first host runs"},
+		"newer":            {bytes.Replace(good, []byte("Version: 1"), []byte("Version: 2"), 1), "install the release of the host that wrote it"},
 		"a file elsewhere": {changed(func(b *bundle) { b.Files[0].Name = "../tls.crt" }), "incomplete or was altered"},
 		"another machine":  {changed(func(b *bundle) { b.Address = "192.0.2.1" }), "is not this machine's"},
 		"an unknown field": {changed(func(b *bundle) { b.Config.Content = append(b.Config.Content, "\nlater: 1\n"...) }), "install that release"},
@@ -253,7 +254,7 @@ func TestAddRefusesAndChangesNothing(t *testing.T) {
 		"cannot reach each other at 10.0.0.1":  {Name: "dual"},
 		"without a port":                       {Name: "bastion-3:8443"},
 		"want the IP address of one host":      {Name: "bastion-3", Address: "0.0.0.0"},
-		"run this command on bastion-1":        {Name: "bastion-3", Config: second.Config},
+		"with the CA key, probably bastion-1":  {Name: "bastion-3", Config: second.Config},
 		"kuberelay init --host=NAME":           {Name: "bastion-3", Config: single.Config},
 		"cannot read the configuration":        {Name: "bastion-3", Config: first.Config + ".missing"},
 		"never put into a bundle":              {Name: "bastion-3", Config: leaky},

@@ -16,7 +16,7 @@ import (
 type JoinOptions struct {
 	// Bundle is what [Add] has printed.
 	Bundle io.Reader
-	// Dir is the absolute directory for all files; "": the directories of the first host.
+	// Dir is the absolute directory for all files; "": the directories of the host that wrote the bundle.
 	Dir string
 	// Packaged is the layout of the distribution package. Its Owner is used if the configuration goes into its
 	// directory.
@@ -85,7 +85,7 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	}
 	cfg, err := config.Parse(b.Config.Content, r.Config)
 	if err != nil {
-		return r, fmt.Errorf("this kuberelay cannot use the bundle's configuration; if the first host runs a later release, install that release: %w", err)
+		return r, unusableConfiguration(err)
 	}
 	if r.Warnings, err = tryBundled(ctx, cfg, files); err != nil {
 		return r, err
@@ -95,15 +95,24 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && !fileExists(in(clientKubeconfig)) {
 		d.public(in(clientKubeconfig), forClients)
 	}
+	d.installState(b, cfg)
 	// This comes last, because the package's unit starts only with this file.
-	d.installConfig(r.Config, b.Config.Secret, b.Config.Content)
+	d.installAtomically(r.Config, b.Config.Secret, b.Config.Content)
 	if d.err != nil {
 		return r, d.err
 	}
-	if slices.ContainsFunc(b.Needs, isFromSystemd) { // such a file exists only once the service runs
-		return r, nil
+	if !slices.ContainsFunc(b.Needs, isFromSystemd) { // such a file exists only once the service runs
+		if err := layout.checkLoads(r.Config); err != nil {
+			return r, err
+		}
 	}
-	return r, layout.checkLoads(r.Config)
+	r.Warnings = slices.Concat(r.Warnings, b.takeRecord(layout.Config), saveHistory(layout.Config, layout.Owner, b.history()))
+	return r, nil
+}
+
+// unusableConfiguration explains why a bundle's configuration cannot be parsed.
+func unusableConfiguration(err error) error {
+	return fmt.Errorf("this kuberelay cannot use the bundle's configuration; if the host with the CA key runs a later release, install that release: %w", err)
 }
 
 // checkMachine returns an error unless this machine is the one for which the bundle was made, and has the

@@ -21,8 +21,9 @@ type ReissueOptions struct {
 	// TokenSHA256 is the hash of the new token. It is unused if the new credential is a certificate.
 	TokenSHA256 string
 	// IssueAndRevoke issues the new credential and revokes the earlier ones. It is called after all checks, while the
-	// configuration still has the earlier tokens. If it fails, no file is changed.
-	IssueAndRevoke func(*ReissuedUser) error
+	// configuration still has the earlier tokens. If it fails, no file is changed. It returns the cluster in which
+	// the new kubeconfig starts.
+	IssueAndRevoke func(*ReissuedUser) (start string, _ error)
 }
 
 // ReissuedUser says whose credential was replaced.
@@ -34,7 +35,8 @@ type ReissuedUser struct {
 	Client *config.Client
 	Auth   Auth
 	// Edited is true if the configuration has changed, because the user had tokens.
-	Edited bool
+	Edited   bool
+	Warnings []string
 }
 
 // ReissueUser deletes the hashes of a user's tokens, and adds that of a new token, if the user gets one.
@@ -45,7 +47,7 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 		return nil, err
 	}
 	defer e.unlock()
-	if err := CheckFirstHost(e.path, e.old); err != nil {
+	if err := CheckCAKey(e.path, e.old); err != nil {
 		return nil, err
 	}
 	client, err := e.userToRevoke(o.Name)
@@ -67,9 +69,15 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 			return nil, err
 		}
 	}
-	if err := e.disk.replaceAfter(files, func() error { return o.IssueAndRevoke(r) }); err != nil {
+	var start string
+	err = e.disk.replaceAfter(files, func() (err error) {
+		start, err = o.IssueAndRevoke(r)
+		return err
+	})
+	if err != nil {
 		return nil, errors.Join(err, e.disk.undo())
 	}
+	r.Warnings = e.recordStart(r.Client.Name, start)
 	return r, nil
 }
 

@@ -17,17 +17,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
-// hashOf returns a token's hash that consists of one digit.
-func hashOf(digit string) string { return strings.Repeat(digit, 64) }
-
-// withClient adds the client job, whose tokens are given as #DIGIT.
-func withClient(t *testing.T, file, match string) {
-	for _, digit := range []string{"1", "2", "3"} {
-		match = strings.ReplaceAll(match, "#"+digit, fmt.Sprintf("tokenSHA256: %q", hashOf(digit)))
-	}
-	edit(t, file, "\nclients:\n", "\nclients:\n- {name: job, match: ["+match+"]}\n")
-}
-
 func matchesOf(c *config.Client) string {
 	var all []string
 	for _, m := range c.Match {
@@ -48,7 +37,7 @@ func matchesOf(c *config.Client) string {
 func TestANewUserHasOnlyTheChosenMatch(t *testing.T) {
 	_, r := firstHost(t)
 	for auth, want := range map[Auth]string{"": "unix, certificate", AuthCertificate: "certificate", AuthToken: "9"} {
-		o := UserOptions{Config: r.Config, Name: "new" + string(auth), Auth: auth, TokenSHA256: hashOf("9"), PrintRoles: noRoles, Issue: noRoles}
+		o := UserOptions{Config: r.Config, Name: "new" + string(auth), Auth: auth, TokenSHA256: hashOf("9"), PrintRoles: noRoles, Issue: startsIn("")}
 		added := must(AddUser(t.Context(), o))
 		cfg := must(config.Load(r.Config))
 		if got := matchesOf(&cfg.Clients[findUser(cfg, o.Name)]); got != want || (added.ClientKubeconfig != "") != (auth == "") {
@@ -63,7 +52,7 @@ func TestARefusedUserGetsNoRolesAndChangesNothing(t *testing.T) {
 		"the name job is taken":   func(t *testing.T, o *UserOptions) { withClient(t, o.Config, "{uid: 4711}") },
 		"would make":              func(_ *testing.T, o *UserOptions) { o.Name = `CORP\job` },
 		"the file exists": func(_ *testing.T, o *UserOptions) {
-			o.Issue = func(*AddedUser) error { return errors.New("the file exists") }
+			o.Issue = func(*AddedUser) (string, error) { return "", errors.New("the file exists") }
 		},
 		"the roles were printed": func(*testing.T, *UserOptions) {}, // and printing them has failed
 		"the CA key is not on this host": func(_ *testing.T, o *UserOptions) {
@@ -73,7 +62,7 @@ func TestARefusedUserGetsNoRolesAndChangesNothing(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			h, r := firstHost(t)
-			o := UserOptions{Config: r.Config, Name: "job", Auth: AuthToken, TokenSHA256: hashOf("9"), Issue: noRoles}
+			o := UserOptions{Config: r.Config, Name: "job", Auth: AuthToken, TokenSHA256: hashOf("9"), Issue: startsIn("")}
 			o.PrintRoles = func(*AddedUser) error { return errors.New("the roles were printed") }
 			prepare(t, &o)
 			before := h.files(t)
@@ -91,7 +80,7 @@ func TestAUserWithoutAnAccountNeedsAFlattenedKubeconfig(t *testing.T) {
 	h, r := ownCredentials(t, "probe-canary")
 	token := filepath.Join(t.TempDir(), "token")
 	write(t, token, "ann-canary")
-	o := UserOptions{Config: r.Config, Name: "ann", Auth: AuthCertificate, Issue: noRoles}
+	o := UserOptions{Config: r.Config, Name: "ann", Auth: AuthCertificate, Issue: startsIn("")}
 	o.CredentialFrom = h.kubeconfigOf(t, api.AuthInfo{TokenFile: token}, api.Cluster{})
 	if _, err := AddUser(t.Context(), o); !mentions(err, "is not opened for a user without a Unix account") {
 		t.Error(err)
@@ -132,12 +121,12 @@ func TestReissue(t *testing.T) {
 			before, replaced := h.files(t), false
 			_, err := ReissueUser(t.Context(), ReissueOptions{
 				Config: r.Config, Name: "job", Auth: c.auth, TokenSHA256: hashOf("9"),
-				IssueAndRevoke: func(*ReissuedUser) error {
+				IssueAndRevoke: func(*ReissuedUser) (string, error) {
 					replaced = true
 					if string(must(os.ReadFile(r.Config))) != before[r.Config] {
 						t.Error("a token is gone before it is revoked")
 					}
-					return nil
+					return "", nil
 				},
 			})
 			if c.refusal != "" {
@@ -158,7 +147,7 @@ func TestAFailedRevocationChangesNoFile(t *testing.T) {
 	withClient(t, r.Config, "{#1}")
 	before, refused := h.files(t), errors.New("not running")
 	_, reissueErr := ReissueUser(t.Context(), ReissueOptions{
-		Config: r.Config, Name: "job", TokenSHA256: hashOf("9"), IssueAndRevoke: func(*ReissuedUser) error { return refused },
+		Config: r.Config, Name: "job", TokenSHA256: hashOf("9"), IssueAndRevoke: func(*ReissuedUser) (string, error) { return "", refused },
 	})
 	_, removeErr := RemoveUser(t.Context(), RemoveUserOptions{
 		Config: r.Config, Name: "job", Revoke: func(*RemovedUser, *config.Configuration, *config.Client) error { return refused },

@@ -78,6 +78,7 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 		return r, errors.Join(err, e.disk.undo())
 	}
 	r.Deleted, r.Warnings = deleteFiles(e.path, e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)))
+	r.Warnings = append(r.Warnings, e.recordStart(r.Client, "")...)
 	r.warnOfUsedCredentials()
 	if isUnixUser(&e.old.Clients[client]) {
 		if o.Revoke == nil { // a revocation refuses the Unix user under every client

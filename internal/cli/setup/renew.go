@@ -63,14 +63,15 @@ const externalCAWarning = "%s %s, and was not written by kuberelay: renew it wit
 type renewal struct {
 	Renewed
 	RenewOptions
-	text    []byte                // the configuration file before the renewal
-	old     *config.Configuration // text, parsed
-	cfg     *config.Configuration // old, or the bundle's configuration
-	dir     string                // the configuration file's directory
-	disk    disk
-	files   []replacement
-	created []replacement // the new files of a bundle, which are in place already
-	bundled []string      // the paths of all files of a bundle
+	text     []byte                // the configuration file before the renewal
+	old      *config.Configuration // text, parsed
+	cfg      *config.Configuration // old, or the bundle's configuration
+	dir      string                // the configuration file's directory
+	disk     disk
+	files    []replacement
+	created  []replacement // the new files of a bundle, which are in place already
+	received *bundle       // nil without a bundle
+	bundled  []string      // the paths of all files of a bundle
 
 	servers     map[string]*api.Cluster // by cluster name, with the renewed CAs
 	needsBundle bool                    // this host lacks the CA's key
@@ -119,6 +120,9 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	}
 	if err != nil {
 		return r.Renewed, err
+	}
+	if r.received != nil {
+		r.prepareTakeover(r.received)
 	}
 	r.repairLocalKubeconfig(ctx)
 	// With certificates from another CA, an update of a host may rightly change nothing.
@@ -194,7 +198,7 @@ func (r *renewal) fromCA() error {
 		return err
 	}
 	if _, err := os.Lstat(filepath.Join(r.dir, authority.CertFile)); err == nil && a == nil && r.cfg.Host != nil {
-		r.warn("%v, so the certificates need a bundle. On the host that has the key, %s",
+		r.warn("%v, so the certificates need a bundle. On the host with the CA key, %s",
 			authority.ErrNoKey, HowToUpdate(r.cfg.Host))
 		r.needsBundle = true
 		return nil

@@ -26,6 +26,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 		return fmt.Errorf("the bundle is for the host %q, and %s is not that host's: write one for this host with kuberelay hosts add --replace",
 			b.Name, r.Config)
 	}
+	r.received = b
 	bundled := make(map[string]bundleFile) // by path; entries are removed as they are handled
 	for _, f := range b.Files {
 		f.Content = r.cfg.Host.Expand(f.Content) // a kubeconfig names other files
@@ -99,7 +100,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 // lifetime is no reason to keep a token, which may have been revoked.
 func (r *renewal) takeToken(path, current, token string) {
 	if next := claimsOf(token); next.expired() && current != "" && !claimsOf(current).expired() {
-		r.warn("%s is kept, because the bundle's token %s: renew that on the first host", path, describeExpiry(next.expires()))
+		r.warn("%s is kept, because the bundle's token %s: renew that on the host with the CA key", path, describeExpiry(next.expires()))
 		return
 	}
 	r.replaceToken(path, token)
@@ -116,6 +117,9 @@ func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[st
 		return fmt.Errorf("the bundle is from another installation: its CA is not in %s. If you have replaced this installation's CA, add --new-authority", caFile)
 	}
 	if r.WithConfig {
+		if err := r.checkHistory(b); err != nil {
+			return err
+		}
 		if r.cfg, err = r.usableConfiguration(ctx, b); err != nil {
 			return err
 		}
@@ -167,7 +171,7 @@ func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x50
 func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.Configuration, error) {
 	next, err := config.Parse(b.Config.Content, r.Config)
 	if err != nil {
-		return nil, fmt.Errorf("this kuberelay cannot use the bundle's configuration; if the first host runs a later release, install that release: %w", err)
+		return nil, unusableConfiguration(err)
 	}
 	if err := b.checkNeededFiles(r.cfg.Host); err != nil {
 		return nil, err
@@ -180,7 +184,7 @@ func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.C
 		}
 		warnings, err := checkAvailable(ctx, l.Address)
 		if err != nil {
-			return nil, fmt.Errorf("the new listener %s cannot have its address on this host: %w: stop what uses the port, or choose another on the first host",
+			return nil, fmt.Errorf("the new listener %s cannot have its address on this host: %w: stop what uses the port, or choose another on the host with the CA key",
 				l.Name, err)
 		}
 		r.Warnings = append(r.Warnings, warnings...)

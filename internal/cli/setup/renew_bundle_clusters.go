@@ -15,7 +15,7 @@ import (
 )
 
 // takeCluster installs a cluster's CAs and credential from a bundle, as renewed by renew --kubeconfig on
-// the first host. It removes the entries that it has handled from bundled.
+// the sender. It removes the entries that it has handled from bundled.
 func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled map[string]bundleFile) error {
 	healthToken := healthTokenFile(c)
 	written := healthToken != "" || healthCredential(c) != nil

@@ -29,8 +29,9 @@ func (d *disk) put(dir string, f bundleFile) []replacement {
 	return nil
 }
 
-// installConfig creates a configuration file atomically, because its presence means that the host is set up.
-func (d *disk) installConfig(path string, secret bool, content []byte) {
+// installAtomically creates a file that is never seen incomplete. The presence of a configuration file means that
+// the host is set up.
+func (d *disk) installAtomically(path string, secret bool, content []byte) {
 	_ = os.Remove(path + stagedSuffix) // left by a crash
 	d.install(filepath.Dir(path), bundleFile{Name: filepath.Base(path) + stagedSuffix, Secret: secret, Content: content})
 	if d.err = cmp.Or(d.err, checkAbsent(path)); d.err != nil {
@@ -39,6 +40,22 @@ func (d *disk) installConfig(path string, secret bool, content []byte) {
 	if d.err = fileperm.Rename(path+stagedSuffix, path); d.err == nil {
 		d.created[len(d.created)-1] = path
 	}
+}
+
+// saveFile creates or replaces one file atomically. owner gets a new secret file.
+func saveFile(owner *Owner, path string, secret bool, content []byte) error {
+	d := disk{owner: owner}
+	var err error
+	if fileExists(path) {
+		err = d.replace([]replacement{{path, content}})
+	} else {
+		d.installAtomically(path, secret, content)
+		err = d.failure()
+	}
+	if err != nil {
+		return errors.Join(err, d.undo())
+	}
+	return nil
 }
 
 // replace replaces files atomically, and keeps their owners and modes. All new files are written

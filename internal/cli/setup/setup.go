@@ -270,7 +270,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		return r, err
 	}
 	d.secret(r.Token, []byte(token))
-	d.installConfig(r.Config, false, text)
+	d.installAtomically(r.Config, false, text)
 	if d.err != nil {
 		return r, d.err
 	}

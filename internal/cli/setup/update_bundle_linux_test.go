@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -18,14 +19,18 @@ func TestAnUpdateAddsNoHostAndSendsOnlyTheLoadedFile(t *testing.T) {
 	h, r := firstHost(t)
 	bundleFor(t, r.Config, "bastion-2")
 	before, cfg := h.files(t), must(config.Load(r.Config))
-	text, _, err := UpdateBundle(t.Context(), r.Config, cfg.FileHash, "bastion-2", cfg.Host.Peers)
+	sender, peers := Sender{r.Config, cfg.FileHash}, append(cfg.Host.Peers, config.HostPeer{Name: "bastion-1"})
+	text, _, err := sender.Bundle(t.Context(), "bastion-2", peers, false)
 	if b := must(readBundle(bytes.NewReader(must(text, err)))); b.Address != "127.0.0.2" || len(b.Peers) != 1 {
 		t.Errorf("the bundle is for %s, with the peers %v", b.Address, b.Peers)
 	}
-	if _, _, err := UpdateBundle(t.Context(), r.Config, cfg.FileHash, "bastion-3", cfg.Host.Peers); !mentions(err, "bastion-3 is no longer in") {
+	if _, _, err := sender.Bundle(t.Context(), "bastion-3", peers, false); !mentions(err, "bastion-3 is no longer in") {
 		t.Error(err)
 	}
-	if _, _, err := UpdateBundle(t.Context(), r.Config, "0", "bastion-2", cfg.Host.Peers); !mentions(err, "not the file that the running") {
+	if _, _, err := (Sender{r.Config, "0"}).Bundle(t.Context(), "bastion-2", peers, false); !mentions(err, "not the file that the running") {
+		t.Error(err)
+	}
+	if _, err := RecordUpdate(t.Context(), r.Config, history.State{Digest: "earlier"}, nil); !mentions(err, "have just changed") {
 		t.Error(err)
 	}
 	if diff := cmp.Diff(before, h.files(t)); diff != "" {
@@ -40,7 +45,7 @@ func TestAnUpdateNamesTheFilesThatItDoesNotSend(t *testing.T) {
 	must(0, os.Rename(r.GossipKey, key))
 	edit(t, r.Config, r.GossipKey, key)
 	cfg := must(config.Load(r.Config))
-	_, warnings, err := UpdateBundle(t.Context(), r.Config, cfg.FileHash, "bastion-2", cfg.Host.Peers)
+	_, warnings, err := Sender{r.Config, cfg.FileHash}.Bundle(t.Context(), "bastion-2", cfg.Host.Peers, false)
 	if err != nil || !mentions(warnings, key+" is not sent") {
 		t.Error(warnings, err)
 	}

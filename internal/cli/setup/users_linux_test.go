@@ -73,8 +73,6 @@ func (h *host) withToken(t *testing.T, name, token string) UserOptions {
 	return UserOptions{Config: h.paths().Config, Name: name, CredentialFrom: from}
 }
 
-func noRoles(*AddedUser) error { return nil }
-
 // Later releases must open these files. If the format changes, keep reading this one.
 func TestTheStoredFormatOfCredentials(t *testing.T) {
 	const user = `apiVersion: v1

@@ -22,7 +22,6 @@ import (
 	"io/fs"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -96,7 +95,7 @@ func Generated(name pkix.Name) bool { return strings.HasPrefix(name.CommonName, 
 func Load(dir string) (*Authority, error) {
 	certFile := filepath.Join(dir, CertFile)
 	keyFile := filepath.Join(dir, KeyFile)
-	if _, err := os.Stat(keyFile); errors.Is(err, fs.ErrNotExist) {
+	if LacksKey(dir) {
 		return nil, fmt.Errorf("%w: there is no %s", ErrNoKey, keyFile)
 	}
 	pair, err := textfile.KeyPair(certFile, keyFile)
@@ -104,7 +103,8 @@ func Load(dir string) (*Authority, error) {
 		return nil, fmt.Errorf("cannot read the installation's CA: %w: run this as root", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s are not a CA certificate and its key: %w; if kuberelay renew --new-authority was interrupted, run it again",
+		return nil, fmt.Errorf("%s and %s are not a CA certificate and its key: %w; if you have copied the key here, copy the current one; "+
+			"if kuberelay renew --new-authority was interrupted, run it again",
 			certFile, keyFile, err)
 	}
 	if err := fileperm.Secret(keyFile); err != nil {

@@ -108,7 +108,7 @@ func DriftRemedy(s admin.Status, p admin.PeerStatus) string {
 		return "copy the right " + ConfigFile + " and the files that it names to all hosts: clusters, credentials, policies, " +
 			"issuers, clients and shareLimits must be equal, with their file paths and order"
 	}
-	remedy := "make the configuration right on the host that has the CA key, and run kuberelay hosts update there, " +
+	remedy := "make the configuration right on the host with the CA key, and run kuberelay hosts update there, " +
 		"which overwrites the changes made on the other hosts"
 	if configdiff.OtherCAs(p) {
 		remedy += "; if you have replaced the CA, add --new-authority"

@@ -47,7 +47,7 @@ func (f Files) explain(p admin.AbsentPeer) (reason, remedy string) {
 	case gossip.CauseKey:
 		remedy = "copy the newer of the two keys to the other host, and run kuberelay reload there"
 		if f.Host != "" { // that host has probably missed other changes too
-			remedy = "on the host that has the CA key, run kuberelay hosts update"
+			remedy = "on the host with the CA key, run kuberelay hosts update"
 		}
 		return "it has another gossip key than this host", remedy + "; this host's key is in " + strings.Join(f.Keys, " and ")
 	case gossip.CauseOwnAddress:

@@ -82,7 +82,7 @@ func newMachine(t *testing.T, i int) *host {
 	h := boot(t, i)
 	h.install(t)
 	h.run("useradd --create-home alice && useradd --create-home bob")
-	for other := 1; other <= 3; other++ {
+	for _, other := range []int{1, 2, 3, 5} { // the fourth machine is a laptop
 		h.run(fmt.Sprintf("echo '%s bastion-%d.example.org bastion-%[2]d.example.net' >> /etc/hosts", address(other), other))
 	}
 	h.installKubectl()

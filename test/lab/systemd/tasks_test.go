@@ -44,7 +44,7 @@ func TestEverydayTasks(t *testing.T) {
 		task(recipe(t, "users.md", "Add a program"), 3)
 		whoami("ci.kubeconfig", `"username": "ci"`)
 
-		task([]string{strings.ReplaceAll(recipe(t, "revoke.md", "Revoke a stolen certificate")[0], "alice", "carol")}, 1)
+		task([]string{strings.ReplaceAll(recipe(t, "revoke.md", "Revoke a stolen certificate")[0], "alice", "carol")}, 1) // needs no update
 		first.awaitAnswer(hosts, "carol.kubeconfig", "revoked")
 		first.awaitAnswer(hosts, "carol-new.kubeconfig", served)
 		task(recipe(t, "revoke.md", "Revoke a leaked token"), 2)

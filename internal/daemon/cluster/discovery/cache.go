@@ -123,8 +123,31 @@ func ReadCache(directory string, e *auth.Endpoint) CachedServers {
 	return CachedServers{list.Addresses, addressesOf(list.unlisted), list.PrimaryListed, cache.LoadUID(e.Origin)}
 }
 
+// ExportCache returns the files, by name, with which another host starts from what is cached in directory. They have
+// the listed servers that are not excluded, and the cluster's UID. If that is unknown, there are none, because another
+// cluster with the same CA could have taken over an address.
+func ExportCache(directory string, e *auth.Endpoint) map[string][]byte {
+	cache := Cache{directory, zap.NewNop()}
+	uid := cache.LoadUID(e.Origin)
+	if uid == "" {
+		return nil
+	}
+	own := cache.Load(e)
+	exclusions := cache.LoadExcluded(e.Origin)
+	excluded := slices.Concat(exclusions.All, exclusions.Foreign)
+	list := ServerList{
+		Addresses:     slices.DeleteFunc(own.Addresses, func(a string) bool { return slices.Contains(excluded, a) }),
+		PrimaryListed: own.PrimaryListed,
+	}
+	return map[string][]byte{fileName(uidFile, e.Origin): []byte(uid + "\n"), fileName(serversFile, e.Origin): list.encode(e)}
+}
+
 // Save saves the discovered servers.
 func (m Cache) Save(e *auth.Endpoint, list ServerList) {
+	m.write(serversFile, e.Origin, list.encode(e))
+}
+
+func (list ServerList) encode(e *auth.Endpoint) []byte {
 	text := []byte(strings.Join(list.Addresses, "\n") + "\n")
 	if list.PrimaryListed && !slices.Contains(list.Addresses, upstream.HostPort(e.URL)) {
 		text = append(text, primaryListedLine...)
@@ -132,13 +155,17 @@ func (m Cache) Save(e *auth.Endpoint, list ServerList) {
 	for _, s := range list.unlisted {
 		text = fmt.Appendf(text, unlistedLine, s.address, s.at.Unix())
 	}
-	m.write(serversFile, e.Origin, text)
+	return text
 }
 
-// file returns the path of a cache file for an [auth.Endpoint.Origin].
-func (m Cache) file(name, origin string) string {
+// fileName returns the name of a cache file for an [auth.Endpoint.Origin].
+func fileName(prefix, origin string) string {
 	digest := sha256.Sum256([]byte(origin))
-	return filepath.Join(m.Directory, fmt.Sprintf("%s-%x", name, digest[:8]))
+	return fmt.Sprintf("%s-%x", prefix, digest[:8])
+}
+
+func (m Cache) file(prefix, origin string) string {
+	return filepath.Join(m.Directory, fileName(prefix, origin))
 }
 
 func (m Cache) read(name, origin string) []byte {

@@ -1,0 +1,128 @@
+//go:build slow
+
+package cli
+
+import (
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+func (h teamHost) addStaging() {
+	staging := fakeapi.New(h.t, fakeapi.Options{UID: "staging"})
+	staging.Handle(whoami, fakeapi.WhoAmI("system:serviceaccount:kube-system:kuberelay"))
+	h.expect(0, "Added", "clusters add staging "+allowInit(staging))
+}
+
+func TestARestoredHostUndoesNothingWithoutForce(t *testing.T) {
+	m := newTeam(t)
+	backup := map[string]string{"config.yaml": read(t, m.path("config.yaml")), "updates.json": read(t, m.path("updates.json"))}
+	m.expect(0, "Added", "users add ci --auth=token"+m.writing("ci"))
+	m.update(0, "updated", "")
+	for name, text := range backup {
+		write(t, m.path(name), text)
+	}
+	wantNone(t, m.update(1, "(?s)no host was updated.*\n  "+m.second.address+": last update 2", ""), "Sending")
+	m.want("ci", 401, 200)
+	write(t, m.path("updates.json"), "{")
+	m.expect(0, "warning: .*updates.json cannot be used.*delete it", "check")
+	m.update(0, "(?s)updates.json cannot be used.*--force undoes.*This host agrees", "--force")
+	m.want("ci", 401, 401)
+	wantNone(t, m.update(0, "This host agrees", ""), "updates.json")
+}
+
+func TestAStoppedHostThatCannotStartIsNotUpdated(t *testing.T) {
+	m := newTeam(t)
+	m.stopSecond()
+	plugin := func(h teamHost) { noError(t, os.WriteFile(h.path("plugin"), []byte("#!/bin/sh\n"), 0o700)) }
+	plugin(m.teamHost)
+	m.replaceIn("config.yaml", `- {name: "prod", tokenFile`, "- {name: cloud, exec: {command: "+m.path("plugin")+"}}\n"+`- {name: "prod", tokenFile`)
+	m.replaceIn("config.yaml", "\nclients:\n", "\nclients:\n- {name: staff, match: [{certificate: {organization: staff}}], people: {}, "+
+		"grants: [{cluster: prod, credential: cloud, policy: read-only}]}\n")
+	m.update(1, "(?s)cannot start with them.*plugin.*: failed", "")
+	plugin(m.second)
+	m.update(0, ": updated", "")
+}
+
+func TestALaterKubeconfigStartsWhereTheLastOneDid(t *testing.T) {
+	m := newTeam(t)
+	m.addStaging()
+	wantStart := func(file, context string) {
+		t.Helper()
+		k := clientcmd.GetConfigFromFileOrDie(m.file(file))
+		urls, err := hosts.FromKubeconfig(k.Clusters[context])
+		listsSecond := slices.ContainsFunc(urls, func(url string) bool { return strings.Contains(url, m.second.address) })
+		if k.CurrentContext != context || err != nil || len(urls) != 2 || !listsSecond {
+			t.Errorf("%s starts in %s, want %s; it has the hosts %v: %v", file, k.CurrentContext, context, urls, err)
+		}
+	}
+	m.expect(0, "(?s)starts in the context lab-staging.*kuberelay run --kubeconfig=first --",
+		"users add carol --auth=certificate --cluster=staging --context-prefix=lab-"+m.writing("first"))
+	wantStart("first", "lab-staging")
+	m.expect(0, "print a new one: kuberelay kubeconfig --client=carol", "users add carol --cluster=prod")
+	wantNone(t, m.expect(0, "(?s)starts in the context staging.*run kuberelay hosts update", "users reissue carol"+m.writing("second")), "warning")
+	wantStart("second", "staging")
+	m.expect(0, "starts in the context prod", "kubeconfig --client=carol --cluster=prod")
+	m.expect(0, "(?s)starts in the context staging.*run kuberelay hosts update", "kubeconfig --client=carol")
+
+	m.replaceIn("config.yaml", `{cluster: "staging", credential: "staging", impersonate: {user: "carol"}, policy: "read-only"}, `, "")
+	m.expect(0, `warning: .* started in the cluster "staging", .* now go to prod`, "kubeconfig --client=carol")
+	m.issue("--client=alice")
+	m.expect(0, "warning: it is not on record in which cluster", "users reissue alice"+m.writing("alice"))
+	wantNone(t, m.expect(0, "starts in the context prod", "users reissue alice"+m.writing("alice-2")), "not on record")
+}
+
+func TestValidForLimitsOnlyACertificate(t *testing.T) {
+	m := newTeam(t)
+	m.expect(0, "Added", "users add carol --auth=certificate --valid-for=1h"+m.writing("first"))
+	m.expect(0, `\ncarol +expiring`, "certificates")
+	m.expect(0, "Revoked", "users reissue carol --valid-for=168h"+m.writing("second"))
+	m.expect(0, `\ncarol +revoked .*\ncarol +expiring`, "certificates")
+
+	m.expect(0, "Added", "users add ci --auth=token"+m.writing("ci"))
+	m.expect(1, "--valid-for is only for a certificate", "users reissue ci --valid-for=1h"+m.writing("new"))
+	m.want("ci", 200, 401)
+	wantNoFile(t, m.file("new"))
+}
+
+func TestACopyOfTheRecordIsCalledOne(t *testing.T) {
+	m := newTeam(t)
+	m.expect(0, "Added", "users add carol --auth=certificate"+m.writing("carol"))
+	m.update(0, "updated", "")
+	m.second.expect(0, `(?s)warning: .* is a copy of 2.*\ncarol +valid`, "certificates")
+	m.expect(0, "Revoked", "users reissue carol"+m.writing("new"))
+	write(t, m.path("certificates/copied"), read(t, m.second.path("certificates/copied")))
+	m.expect(0, "warning: .* is a copy of .*If carol has such a certificate", "users reissue carol"+m.writing("newer"))
+}
+
+func TestAnOffboardedUserIsCalledRevoked(t *testing.T) {
+	m := newTeam(t)
+	for _, auth := range []string{"certificate", "token"} {
+		m.expect(0, "Added", "users add "+auth+" --auth="+auth+m.writing(auth))
+		m.expect(0, "Removed", "users remove --revoke "+auth)
+		if code, body := askWith(t, configOf(t, m.file(auth)), http.MethodGet, "/version"); !hosts.IsRevocation(code, []byte(body)) {
+			t.Errorf("%s: %d %s", auth, code, body)
+		}
+	}
+}
+
+func TestARefusedOffboardingSaysHowToLockTheUserOut(t *testing.T) {
+	m := newTeam(t)
+	m.replaceIn("config.yaml", "\nclients:\n", "\nclients:\n- {name: oncall, match: [{certificate: {commonName: oncall}}], grants: [{cluster: prod, "+
+		`credential: prod, policy: read-only, onRequest: {maxFor: 1h, approvers: {"client:alice": []}}}]}`+"\n")
+	m.expect(1, "(?s)invalid.*Nothing was revoked.*kuberelay revoke alice", "users remove alice --revoke")
+	wantNone(t, m.expect(1, "there is no user", "users remove typo --revoke"), "kuberelay revoke typo --config")
+}
+
+func TestTheHostWithTheCAKeyWarnsWhenItRemovesItself(t *testing.T) {
+	m := newTeam(t)
+	m.expect(0, "(?s)warning: this is the host with the CA key.*repeat this as root", "hosts remove "+m.address)
+	m.update(0, "lists no other host", "")
+}

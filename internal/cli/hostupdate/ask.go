@@ -1,0 +1,116 @@
+package hostupdate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// notABundle is part of the error with which releases up to v0.14.0 reject [history.Question].
+const notABundle = "this is not a bundle, or its beginning is missing"
+
+// prepare asks the targets for their updates, and returns those that have responded. It fails if this host would undo
+// an update at any of them.
+//
+// It records the update after it has asked, or a refused host would refuse the update that repairs it. It does so
+// before any host gets a bundle, or a killed command would be refused when it is repeated.
+func (u *Update) prepare(ctx context.Context, targets []config.HostPeer) (ready []config.HostPeer, _ error) {
+	if len(targets) == 0 {
+		return nil, nil
+	}
+	own, err := u.ownState(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot update %s: %w", namesOf(targets), err)
+	}
+	var histories []history.History
+	var ahead []history.Reply
+	ready, err = u.forEach(ctx, targets, func(ctx context.Context, p config.HostPeer) error {
+		reply, err := u.ask(ctx, p)
+		histories = append(histories, reply.History)
+		if own.WouldUndo(reply.State) {
+			ahead = append(ahead, reply)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return nil, errors.New("interrupted, so no host was updated: run this command again")
+	case len(ahead) > 0 && !u.Force:
+		return nil, u.refusal(own, ahead)
+	case len(ready) == 0:
+		return nil, nil
+	}
+	for _, r := range ahead {
+		u.warn(fmt.Sprintf("--force undoes the updates that %s has taken and this host lacks; the last is of %s", r.Host, r.History.LastUpdate()))
+	}
+	warnings, err := u.Files.Record(ctx, own, histories)
+	if err != nil {
+		return nil, fmt.Errorf("no host was updated: %w", err)
+	}
+	u.warn(warnings...)
+	return ready, nil
+}
+
+func (u *Update) ownState(ctx context.Context) (history.State, error) {
+	status, err := u.Process.Status(ctx) // after the reload
+	if err != nil {
+		return history.State{}, err
+	}
+	own, warnings, err := u.Files.State(ctx, status)
+	u.warn(warnings...)
+	return own, err
+}
+
+// ask returns a host's state. That is empty with an error, and for a host of an earlier release.
+func (u *Update) ask(ctx context.Context, p config.HostPeer) (history.Reply, error) {
+	fmt.Fprintf(u.Err, "Asking %s which updates it has\n", p.Name)
+	command := Command{Line: u.renew("--with-config"), Input: []byte(history.Question), Expected: notABundle}
+	output, err := u.Remote(ctx, p.Name, command)
+	reply, found := history.FindReply(output.Stdout)
+	switch {
+	case found && reply.Host != p.Name:
+		return history.Reply{}, remoteError{fmt.Errorf("ssh leads to the host %q: check --ssh, DNS, and the name in that machine's host.yaml", reply.Host)}
+	case found:
+		return reply, nil
+	case output.contains(notABundle):
+		u.warn(p.Name + " runs an earlier release, which cannot refuse an older configuration: upgrade it")
+		return history.Reply{}, nil
+	}
+	return history.Reply{}, u.failure(command, output, err)
+}
+
+// refusal returns the error that lists the hosts with updates that this one lacks. It leaves the choice among them to
+// the operator: this host may have missed a removal too, and a stolen host can claim any history to get the CA key.
+func (u *Update) refusal(own history.State, ahead []history.Reply) error {
+	var b strings.Builder
+	b.WriteString("no host was updated, because this host lacks updates that others have, as after a restore from a backup:\n")
+	for _, r := range ahead {
+		fmt.Fprintf(&b, "  %s: last update %s", r.Host, r.History.LastUpdate())
+		if own.DivergesFrom(r.State) {
+			b.WriteString("; it also lacks an update of this host")
+		}
+		b.WriteString("\n")
+	}
+	fmt.Fprintf(&b, "First run kuberelay hosts list%s on a host that is in use, because this one may have missed a removal.\n"+
+		"If a host above was removed or stolen, it must not get the CA key: run kuberelay hosts remove HOST%[1]s here, and try again.\n",
+		u.ConfigFlag)
+	key := message.ShellWord(filepath.Join(filepath.Dir(u.Own.Path), authority.KeyFile))
+	if slices.ContainsFunc(ahead, func(r history.Reply) bool { return own.DivergesFrom(r.State) }) {
+		fmt.Fprintf(&b, "Otherwise, the histories have diverged. Choose this host, or one above that you trust. Unless it has %s, "+
+			"move that file there.\nRepeat the other side's changes on it, and run there: kuberelay hosts update --force%s\n", key, u.ConfigFlag)
+	} else {
+		fmt.Fprintf(&b, "Otherwise, take over on one of them that you trust. Unless it has %s, move that file there.\n"+
+			"Repeat there what you have changed here, and run there: kuberelay hosts update%s\n"+
+			"To undo their updates on purpose, add --force here.\n", key, u.ConfigFlag)
+	}
+	b.WriteString("See docs/changes.md#if-an-update-is-refused")
+	return errors.New(b.String())
+}

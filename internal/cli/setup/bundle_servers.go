@@ -1,0 +1,50 @@
+package setup
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/decision"
+)
+
+// addServers adds the API servers that this host has discovered, so that a new host serves while the kubeconfig's
+// server is gone.
+func (b *bundle) addServers(configPath string, cfg *config.Configuration) {
+	if b.StateDirectory == "" {
+		return
+	}
+	// The daemon's user controls that directory, and could make root read another file. Without the cache, the new host
+	// discovers the servers itself.
+	_ = daemonuser.Of(configPath).Do(func() error {
+		for i := range cfg.Clusters {
+			if e := endpointOf(cfg.Clusters[i].Connection.Load); e != nil {
+				b.Servers = append(b.Servers, discovery.ExportCache(b.StateDirectory, e))
+			}
+		}
+		return nil
+	})
+}
+
+// installState creates the files of a new host's state directory. It keeps those of an earlier installation.
+func (d *disk) installState(b *bundle, cfg *config.Configuration) {
+	dir := directoryOf(cfg.StateFile)
+	if dir == "" || !fileExists(dir) {
+		return
+	}
+	if !fileExists(cfg.StateFile) { // once the host has the CA key, a missing state file means that state was lost
+		d.file(cfg.StateFile, []byte(decision.EmptyState), 0o644, true)
+	}
+	for _, files := range b.Servers {
+		names := slices.Sorted(maps.Keys(files))
+		if slices.ContainsFunc(names, func(name string) bool { return fileExists(filepath.Join(dir, name)) }) {
+			continue // one cluster's servers must not meet another's UID
+		}
+		for _, name := range names {
+			d.secret(filepath.Join(dir, name), files[name])
+		}
+	}
+}

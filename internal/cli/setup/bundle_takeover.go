@@ -1,0 +1,74 @@
+package setup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// A bundle has all that its receiver needs to take over from the sender, except the CA key. A host serves without
+// these parts, so it installs them last, and a failure is only a warning.
+
+// addRecord adds the record of the users' certificates.
+func (b *bundle) addRecord() (warnings []string) {
+	var err error
+	if b.Certificates, err = issued.Export(b.ConfigDirectory); err != nil {
+		return []string{"the other hosts get an incomplete record of certificates: " + message.OneLine(err.Error())}
+	}
+	return nil
+}
+
+// takeRecord adds the bundle's certificates to the record in a directory.
+func (b *bundle) takeRecord(dir string) (warnings []string) {
+	if b.Certificates == nil { // from an earlier release
+		return nil
+	}
+	if err := issued.Import(dir, b.Certificates); err != nil {
+		return []string{"this host's record of certificates is incomplete, so it could not revoke all of them after a takeover: " +
+			message.OneLine(err.Error())}
+	}
+	return nil
+}
+
+// prepareTakeover installs those parts of a bundle whose other files are in place.
+func (r *renewal) prepareTakeover(b *bundle) {
+	r.Warnings = append(r.Warnings, b.takeRecord(r.dir)...)
+	if r.WithConfig {
+		r.Warnings = append(r.Warnings, saveHistory(r.dir, secretsOwner(r.Config, r.cfg), b.history())...)
+		r.takePeers(b.host().Peers)
+		r.dropUnsentStarts(b)
+	}
+}
+
+// takePeers replaces the peers in the host file. It keeps no other, because a removed host must get no secrets after
+// a takeover.
+func (r *renewal) takePeers(peers []config.HostPeer) {
+	own := r.cfg.Host
+	if slices.Equal(own.Peers, peers) {
+		return
+	}
+	// The sender has to be first: see [ProbableKeyHolder]. Entries that are in place keep their comments.
+	var inPlace, names []string
+	for _, p := range own.Peers {
+		if len(inPlace) < len(peers) && peers[len(inPlace)].Name == p.Name {
+			inPlace = append(inPlace, p.Name)
+		}
+	}
+	for _, p := range peers {
+		names = append(names, p.Name)
+	}
+	list := strings.Join(names, ", ")
+	if len(peers) == 0 {
+		list = "no other host"
+	}
+	misplaced := func(p config.HostPeer) bool { return !slices.Contains(inPlace, p.Name) }
+	if _, err := editPeers(own.Path, misplaced, peers...); err != nil {
+		r.warn("cannot update the peers in %s: %v. Before this host takes over, make them %s", own.Path, err, list)
+		return
+	}
+	r.Changes = append(r.Changes, fmt.Sprintf("%s lists %s", own.Path, list))
+}

@@ -1,0 +1,72 @@
+package setup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// startsFile maps each client to the cluster in which its kubeconfig starts, so that a later kubeconfig does not move
+// the client's commands to another cluster. It is separate from the configuration file, where earlier releases would
+// refuse a new field. Every later release must be able to read it.
+const startsFile = "start-clusters.json"
+
+func readStarts(dir string) (map[string]string, error) {
+	path := filepath.Join(dir, startsFile)
+	var starts map[string]string
+	text, err := textfile.Read(path)
+	if err == nil {
+		err = json.Unmarshal(text, &starts)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot read from %s in which cluster each kubeconfig starts: %w: restore the file from another host, or delete it",
+			path, err)
+	}
+	if starts == nil {
+		starts = make(map[string]string)
+	}
+	return starts, nil
+}
+
+// StartCluster returns the cluster in which a client's last kubeconfig started; "" if that is not on record. dir is the
+// directory of the configuration file.
+func StartCluster(dir, client string) (string, error) {
+	starts, err := readStarts(dir)
+	return starts[client], err
+}
+
+// recordStart records a client's [StartCluster], or forgets it if cluster is "".
+func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
+	starts, err := readStarts(e.dir)
+	if err == nil && starts[client] != cluster {
+		starts[client] = cluster
+		if cluster == "" {
+			delete(starts, client)
+		}
+		text, _ := json.MarshalIndent(starts, "", "  ") // strings always marshal
+		err = saveFile(nil, filepath.Join(e.dir, startsFile), false, append(text, '\n'))
+	}
+	if err != nil {
+		return []string{fmt.Sprintf("the starting cluster of %s is not updated: %v", client, err)}
+	}
+	return nil
+}
+
+// dropUnsentStarts deletes this host's record if the sender has none, and would have sent one.
+func (r *renewal) dropUnsentStarts(b *bundle) {
+	path := filepath.Join(r.dir, startsFile)
+	if b.Sender == nil || slices.Contains(r.bundled, path) || !fileExists(path) {
+		return
+	}
+	if err := os.Remove(path); err != nil {
+		r.warn("the sender has no %s, and this host cannot delete its own: %v", startsFile, err)
+		return
+	}
+	r.Changes = append(r.Changes, path+" is deleted")
+}

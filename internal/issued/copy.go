@@ -1,0 +1,78 @@
+package issued
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// copyMarker is a file in the record's directory. Its presence means that the record came from another host. It has
+// the time of that host's last bundle.
+const copyMarker = "copied"
+
+// Export returns the record in dir for another host's [Import]. Of a client's expired certificates, it has only the
+// newest, which shows that the client's certificates are on record. The result is never nil, and the error is as for [Read].
+func Export(dir string) ([]json.RawMessage, error) {
+	all, err := Read(dir)
+	exported := []json.RawMessage{}
+	for i, c := range all {
+		newest := i == len(all)-1 || all[i+1].Client != c.Client
+		if newest || time.Now().Before(c.ExpiresAt) {
+			text, _ := json.Marshal(c.stored) // it was parsed
+			exported = append(exported, text)
+		}
+	}
+	return exported, err
+}
+
+// Import adds another host's certificates to the record in dir. It deletes none, because this host may know
+// certificates that the other does not.
+func Import(dir string, exported []json.RawMessage) error {
+	if err := makeDirectory(dir); err != nil {
+		return err
+	}
+	if err := markAsCopy(dir); err != nil {
+		return err
+	}
+	var unreadable error
+	for _, text := range exported {
+		c, err := parse("a certificate in the bundle", text)
+		if err != nil {
+			unreadable = err
+			continue
+		}
+		if _, err := read(filepath.Join(dir, Directory, c.fileName())); err == nil {
+			continue
+		}
+		if err := c.write(dir); err != nil {
+			return errors.Join(unreadable, err)
+		}
+	}
+	return unreadable
+}
+
+func markAsCopy(dir string) error {
+	path := filepath.Join(dir, Directory, copyMarker)
+	now := []byte(time.Now().UTC().Format("2006-01-02 15:04 MST") + "\n")
+	if old, err := os.Stat(path); err == nil {
+		return fileperm.Rewrite(path, now, old)
+	}
+	return fileperm.Write(path, now, 0o644)
+}
+
+// CopyWarning returns a warning if the record in dir came from another host, which may have issued further
+// certificates since; otherwise "".
+func CopyWarning(dir string) string {
+	text, err := os.ReadFile(filepath.Join(dir, Directory, copyMarker))
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("this host's record of certificates is a copy of %.40s, and lacks any that another host has issued since",
+		message.OneLine(string(text)))
+}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -100,7 +101,7 @@ func (k *userKubeconfig) write(
 			client, w.start(kubeconfig), message.ShellWord(k.path)))
 	}
 	k.warnings = w.warnings
-	k.notes = append(notes, describeStart(kubeconfig))
+	k.notes = slices.Concat(notes, []string{describeStart(kubeconfig)})
 	l, _ := listenerOf(cfg, w.listener) // it was just chosen
 	k.describeReach(l)
 	text, err := clientcmd.Write(*kubeconfig)

@@ -19,7 +19,7 @@ func TestAnUpdateAddsNoHostAndSendsOnlyTheLoadedFile(t *testing.T) {
 	h, r := firstHost(t)
 	bundleFor(t, r.Config, "bastion-2")
 	before, cfg := h.files(t), must(config.Load(r.Config))
-	sender, peers := Sender{r.Config, cfg.FileHash}, append(cfg.Host.Peers, config.HostPeer{Name: "bastion-1"})
+	sender, peers := Sender{r.Config, cfg.FileHash}, []config.HostPeer{{Name: "bastion-1"}, cfg.Host.Peers[0]}
 	text, _, err := sender.Bundle(t.Context(), "bastion-2", peers, false)
 	if b := must(readBundle(bytes.NewReader(must(text, err)))); b.Address != "127.0.0.2" || len(b.Peers) != 1 {
 		t.Errorf("the bundle is for %s, with the peers %v", b.Address, b.Peers)

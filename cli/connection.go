@@ -38,7 +38,7 @@ type connection struct {
 	missing   atomic.Pointer[string] // see warnings
 	noServer  atomic.Pointer[string] // see fallback
 	named     atomic.Bool            // some load has found a server other than client-go's default
-	ownServer atomic.Bool            // as named, but without the help of useServiceAccount
+	ownServer atomic.Bool            // as named, but without the help of serviceAccount
 
 	plainHTTP atomic.Bool // the last load found a server without TLS
 }
@@ -123,10 +123,16 @@ func (c *connection) load() (*rest.Config, error) {
 	} else {
 		c.ownServer.Store(true)
 	}
-	// Whoever has named a server may mean another cluster than the pod's.
-	if noServer != "" && !c.servers && !c.ownServer.Load() && c.useServiceAccount(loaded, *overrides) {
-		fallback = false
-		noServer = ""
+	if account := c.serviceAccount(loaded, noServer, *overrides); account != nil {
+		named := c.namedKubeconfig(kubeconfig)
+		if named != "" && !c.follows {
+			return nil, fmt.Errorf("%s; the pod's own cluster is not used instead, because %s may mean another", noServer, named)
+		}
+		if named == "" {
+			loaded = account
+			fallback = false
+			noServer = ""
+		}
 	}
 	if !fallback {
 		c.named.Store(true)
@@ -158,7 +164,7 @@ func (c *connection) hosts() ([]string, error) {
 // currentContext returns the context in use, with the flags' overrides of cluster, user and namespace
 // applied.
 func (c *connection) currentContext() (name string, current api.Context, err error) {
-	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), &c.overrides)
+	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), withoutRequestFlags(c.overrides))
 	k, err := kubeconfig.RawConfig()
 	if err != nil {
 		return "", current, err

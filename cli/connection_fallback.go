@@ -7,9 +7,11 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -69,10 +71,9 @@ func (c *connection) lostServer() error {
 	return unusableError{errors.New(text), text}
 }
 
-// useServiceAccount replaces loaded, which has no server, with the connection of the pod's service account, and
-// reports whether there is one. client-go uses that account only if its result equals its default, so a flag that names
-// neither a server nor a credential would turn it off. Those flags are applied after loading.
-func (c *connection) useServiceAccount(loaded *rest.Config, o clientcmd.ConfigOverrides) bool {
+// withoutRequestFlags returns the overrides without the flags that name neither a server nor a credential. client-go
+// uses a pod's service account only if its result equals its default, so each of these would turn that off.
+func withoutRequestFlags(o clientcmd.ConfigOverrides) *clientcmd.ConfigOverrides {
 	o.Timeout = ""
 	o.ClusterInfo.DisableCompression = false
 	o.ClusterInfo.ProxyURL = ""
@@ -80,13 +81,37 @@ func (c *connection) useServiceAccount(loaded *rest.Config, o clientcmd.ConfigOv
 	o.AuthInfo.ImpersonateUID = ""
 	o.AuthInfo.ImpersonateGroups = nil
 	o.AuthInfo.ImpersonateUserExtra = nil
-	account, err := newClientConfig(c.loader(), &o).ClientConfig()
+	return &o
+}
+
+// serviceAccount returns the connection of the pod's service account, with the request flags of loaded. It returns nil
+// outside a pod, and if this or an earlier load has found a server.
+func (c *connection) serviceAccount(loaded *rest.Config, noServer string, o clientcmd.ConfigOverrides) *rest.Config {
+	if noServer == "" || c.servers || c.ownServer.Load() {
+		return nil
+	}
+	account, err := newClientConfig(c.loader(), withoutRequestFlags(o)).ClientConfig()
 	if err != nil || account.Host == fallbackServer {
-		return false
+		return nil
 	}
 	account.DisableCompression = loaded.DisableCompression
 	account.Proxy = loaded.Proxy
 	account.Impersonate = loaded.Impersonate
-	*loaded = *account
-	return true
+	return account
+}
+
+// namedKubeconfig describes what the user has named that may mean another cluster than the pod's: a cluster, or a
+// file that is missing. It returns "" if there is nothing, as in a file that only sets the namespace.
+func (c *connection) namedKubeconfig(kubeconfig clientcmd.ClientConfig) string {
+	files := c.rules().GetLoadingPrecedence()
+	isMissing := func(path string) bool { return path != "" && !exists(path) }
+	k, _ := kubeconfig.RawConfig() // it has been loaded
+	context := cmp.Or(k.Contexts[cmp.Or(c.overrides.CurrentContext, k.CurrentContext)], new(api.Context))
+	if len(k.Clusters) > 0 || cmp.Or(c.overrides.Context.Cluster, context.Cluster) != "" {
+		return message.OneLine(cmp.Or(strings.Join(slices.DeleteFunc(files, isMissing), " or "), "--cluster"))
+	}
+	if i := slices.IndexFunc(files, isMissing); i >= 0 && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" {
+		return "the missing kubeconfig " + message.OneLine(files[i])
+	}
+	return ""
 }

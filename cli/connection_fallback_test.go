@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -80,13 +81,55 @@ func (p inPod) ClientConfig() (*rest.Config, error) {
 	return loaded, err
 }
 
-func TestFlagsKeepAPodsServiceAccount(t *testing.T) {
-	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "missing"))
+func runInPod(t *testing.T) {
+	t.Setenv("KUBECONFIG", "")
 	original := newClientConfig
-	defer func() { newClientConfig = original }()
+	t.Cleanup(func() { newClientConfig = original })
 	newClientConfig = func(l clientcmd.ClientConfigLoader, o *clientcmd.ConfigOverrides) clientcmd.ClientConfig {
 		return inPod{original(l, o), l}
 	}
+}
+
+func TestThePodsClusterDoesNotReplaceAnUnusableKubeconfig(t *testing.T) {
+	runInPod(t)
+	file := filepath.Join(t.TempDir(), "config")
+	for name, tc := range map[string]struct {
+		text, files string
+		refused     bool
+	}{
+		"no current context":       {twoContexts, file, true},
+		"a misspelled cluster":     {twoContexts + "current-context: typo", file, true},
+		"a context without a list": {"contexts: [{name: a, context: {cluster: prod}}]\ncurrent-context: a", file, true},
+		"a missing file":           {"", file + "-missing", true},
+		"one of two is missing":    {"", file + string(filepath.ListSeparator) + file + "-missing", true},
+		"an empty file":            {"", file, false},
+		"only a namespace":         {"contexts: [{name: a, context: {namespace: team}}]\ncurrent-context: a", file, false},
+	} {
+		write(t, file, tc.text)
+		t.Setenv("KUBECONFIG", tc.files)
+		r, err := connectionWith(t, "--as=deployer").load()
+		if tc.refused != strings.Contains(fmt.Sprint(err), file) || !tc.refused && (err != nil || r.BearerToken != "of-the-pod") {
+			t.Errorf("%s: %v, %v", name, r, err)
+		}
+		follower := connectionWith(t, "--as=deployer")
+		follower.follows = true
+		if r, err := follower.load(); err != nil || tc.refused != (r.BearerToken == "") {
+			t.Errorf("%s, with --follow-kubeconfig: %v, %v", name, r, err)
+		}
+	}
+}
+
+func TestRequestFlagsDoNotHideTheNamespace(t *testing.T) {
+	t.Setenv("KUBECONFIG", "")
+	for _, flag := range []string{"--disable-compression", "--proxy-url=http://egress.test"} {
+		if _, current, err := connectionWith(t, flag).currentContext(); err != nil || current.Namespace != "default" {
+			t.Errorf("%s: the namespace is %q: %v", flag, current.Namespace, err)
+		}
+	}
+}
+
+func TestFlagsKeepAPodsServiceAccount(t *testing.T) {
+	runInPod(t)
 	for flags, applied := range map[string]func(*rest.Config) bool{
 		"--disable-compression": func(r *rest.Config) bool { return r.DisableCompression },
 		"--request-timeout=5s":  func(r *rest.Config) bool { return r.Timeout == 0 },

@@ -56,6 +56,9 @@ type Configuration struct {
 	// FileHash is the SHA-256, in hex, of the bytes that [Load] or [LoadLenient] has parsed.
 	FileHash string `yaml:"-" json:"-"`
 
+	// TextWarnings are about how the file spells its values. [Configuration.Warnings] includes them.
+	TextWarnings []string `yaml:"-" json:"-"`
+
 	// Policies are the authorization policies that grants refer to.
 	Policies []policy.Config `yaml:"policies"`
 
@@ -357,7 +360,8 @@ type Listener struct {
 	// bytes. Larger requests get 431. Changing it requires a restart. Default 65536.
 	MaxHeaderBytes int `yaml:"maxHeaderBytes"`
 
-	// SocketMode is the file mode of a Unix socket, in octal. Default 0700.
+	// SocketMode is the file mode of a Unix socket, in octal. Write it in quotes, as "0660", if a tool
+	// such as Ansible or Helm rewrites the file. Default 0700.
 	SocketMode SocketMode `yaml:"socketMode"`
 
 	// Filter decides which hosts, paths and methods a single listener accepts.

@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // The required apiVersion and kind of a configuration file.
@@ -137,7 +138,7 @@ func parse(
 			return nil, unusable
 		}
 		file.SetDefaults()
-		document, err = strictyaml.Decode(host.Expand(data), &file)
+		document, err = strictyaml.Decode(host.Expand(textfile.Clean(data)), &file)
 		file.Host = host
 		if err == nil {
 			host.sections = textHashes(data)
@@ -162,6 +163,7 @@ func parse(
 	if len(found) > 0 {
 		return nil, found
 	}
+	file.TextWarnings = socketModeWarnings(file.Listeners, document)
 	return &file.Configuration, nil
 }
 

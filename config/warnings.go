@@ -22,7 +22,7 @@ const StatelessWarning = "gossip has no stateFile (nor a StateDirectory= from sy
 // that have no effect, one sentence each. now is compared with expiry times.
 func (c *Configuration) Warnings(now time.Time) []string {
 	x := c.index()
-	w := strictyaml.Pasted(c)
+	w := slices.Concat(strictyaml.Pasted(c), c.TextWarnings)
 	for i := range c.Listeners {
 		w = append(w, c.Listeners[i].warnings()...)
 	}
@@ -104,7 +104,7 @@ func (l *Listener) warnings() []string {
 		case reach == reachLoopback:
 			warn("every user of this machine can reach %s and use the credential in the kubeconfig of cluster %q",
 				l.Address, l.Cluster)
-		case reach == reachUnix && (abstract || l.SocketMode&0o002 != 0):
+		case reach == reachUnix && (abstract || l.SocketMode&anyoneConnects != 0):
 			warn("every user of this machine can connect to its socket and use the credential in the kubeconfig of cluster %q",
 				l.Cluster)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // Tests replace the package's directory and the accounts.
@@ -91,7 +92,7 @@ func filesOf(file string) (written, secrets []string) {
 	data, _ := strictyaml.ReadFile(file) // the command reports what is wrong
 	_ = strictyaml.Unmarshal(data, &c)
 	if host, err := config.ReadHost(c.HostFile, file); c.HostFile != "" && err == nil {
-		_ = strictyaml.Unmarshal(host.Expand(data), &c)
+		_ = strictyaml.Unmarshal(host.Expand(textfile.Clean(data)), &c)
 	}
 	secrets = c.Gossip.SecretKeyFiles
 	for _, cluster := range c.Clusters {

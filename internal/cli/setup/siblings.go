@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // kuberelay init writes the configuration file mainConfig, by default into packagedDirectory.
@@ -57,7 +58,7 @@ func (s sibling) isCopyOf(cfg *config.Configuration) bool {
 	// The file may be in the middle of an edit.
 	text := s.text
 	if cfg.Host != nil {
-		text = cfg.Host.Expand(text)
+		text = cfg.Host.Expand(textfile.Clean(text))
 	}
 	field := `(?m)^[^#\n]*\bcontrolSocket["']?\s*:\s*["']?` + regexp.QuoteMeta(cfg.Admin.ControlSocket) + `(["'\s,}]|$)`
 	matched, _ := regexp.Match(field, text) // the pattern is invalid only for a path that is not UTF-8

@@ -95,7 +95,8 @@ func TestProblems(t *testing.T) {
 		{"a duration of nothing without a unit", "wait: 0", "line 1: wait: want a duration such as 30s, found the number 0: add a unit (ms, s, m, h)"},
 		{"a duration in days", "wait: 1d", `line 1: wait: want a duration such as 30s, found the string "1d": write 24h`},
 		{"a date for a time", "until: 2027-01-01", "line 1: until: want a time such as 2027-01-01T00:00:00Z, found the date 2027-01-01"},
-		{"a time without a zone", "until: 2027-01-01T00:00:00", "line 1: until: want a time such as 2027-01-01T00:00:00Z, found the string \"2027-01-01T00:00:00\""},
+		{"a time without a zone", "until: 2027-01-01T00:00:00", "line 1: until: the string \"2027-01-01T00:00:00\" has no time zone: add one, such as Z for UTC; " +
+			"if a tool such as Ansible has dropped it, put the time in quotes there"},
 		{"a time with a short hour", "until: 2027-01-01T0:00:00Z", "line 1: until: want a time such as 2027-01-01T00:00:00Z, found the date 2027-01-01T0:00:00Z"},
 		{"a time before all others", "until: 0000-01-01T00:00:00+01:00", "line 1: until: want a time such as 2027-01-01T00:00:00Z, found the date 0000-01-01T00:00:00+01:00"},
 		{"what a type refuses", "mode: 0999", "line 1: mode: want a mode in octal"},

@@ -39,20 +39,28 @@ func (d *Document) Position(path string) (line, column int) {
 }
 
 // Has reports whether the document contains the field at path.
-func (d *Document) Has(path string) bool {
-	if d == nil || d.root == nil {
-		return false
+func (d *Document) Has(path string) bool { return d.find(path) != nil }
+
+// Text returns the scalar at path as it is written, without quotes; "" if there is none.
+func (d *Document) Text(path string) string {
+	if node := d.find(path); node != nil {
+		return node.Value
+	}
+	return ""
+}
+
+func (d *Document) find(path string) *yaml.Node {
+	if d == nil {
+		return nil
 	}
 	node := d.root
-	for path != "" {
+	for node != nil && path != "" {
 		var key string
 		var index int
 		key, index, path = nextStep(path)
-		if _, node = child(node, key, index); node == nil {
-			return false
-		}
+		_, node = child(node, key, index)
 	}
-	return true
+	return node
 }
 
 // child returns the key node and the value node of a child of n. For a list element, both are the element.

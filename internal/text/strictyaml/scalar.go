@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/big"
 	"reflect"
 	"regexp"
 	"strconv"
@@ -112,9 +113,27 @@ func setScalar(n *yaml.Node, v reflect.Value, secret bool) error {
 	return nil
 }
 
-// setInteger sets an integer. It accepts only plain decimal notation, because YAML parsers disagree about
+// withoutExponent returns the digits of a whole number that has an exponent, as Helm writes those from a million on.
+// It returns "" for any other value.
+func withoutExponent(n *yaml.Node) string {
+	_, exponent, found := strings.Cut(strings.ToLower(n.Value), "e")
+	const longestExponent, longestNumber = len("+99"), 40
+	if n.Tag != floatTag || !found || len(exponent) > longestExponent || len(n.Value) > longestNumber {
+		return ""
+	}
+	number, valid := new(big.Rat).SetString(n.Value)
+	if !valid || !number.IsInt() {
+		return ""
+	}
+	return number.Num().String()
+}
+
+// setInteger sets an integer. It accepts only decimal notation, because YAML parsers disagree about
 // forms such as 010.
 func setInteger(n *yaml.Node, v reflect.Value, mismatch func() error) error {
+	if whole := withoutExponent(n); whole != "" {
+		n = &yaml.Node{Tag: intTag, Value: whole}
+	}
 	digits := strings.TrimPrefix(n.Value, "-")
 	onlyDigits := digits != "" && strings.Trim(digits, "0123456789") == ""
 	leadingZero := len(digits) > 1 && digits[0] == '0'
@@ -164,7 +183,14 @@ func advise(err error, value string, secret bool) error {
 var rfc3339 = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[-+]\d\d:\d\d)$`)
 
 func setTime(n *yaml.Node, v reflect.Value, secret bool) error {
-	text := strings.Replace(n.Value, " ", "T", 1) // RFC 3339 allows a blank, and date --rfc-3339 prints one
+	text := strings.Replace(n.Value, " ", "T", 1)            // RFC 3339 allows a blank, and date --rfc-3339 prints one
+	if clock, zone, found := strings.Cut(text, " "); found { // Ruby writes another before the zone
+		text = clock + zone
+	}
+	if rfc3339.MatchString(text+"Z") && !secret {
+		return fmt.Errorf("%s has no time zone: add one, such as Z for UTC; if a tool such as Ansible has dropped it, put the time in quotes there",
+			describe(n, secret))
+	}
 	t, err := time.Parse(time.RFC3339, text)
 	t = t.UTC()
 	isText := n.Tag == stringTag || n.Tag == timeTag

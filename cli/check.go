@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cli/serviceunit"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
@@ -119,7 +120,7 @@ func check(s streams, file string, fileOnly bool) error {
 	}
 	warnings := cfg.Warnings(time.Now())
 	if !fileOnly {
-		warnings = slices.Concat(lostStateWarnings(cfg, file), historyWarnings(file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
+		warnings = slices.Concat(lostStateWarnings(cfg, file), recordWarnings(file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
 			cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg), serviceunit.Warnings(cfg, file))
 	}
 	printWarnings(s, warnings)
@@ -133,12 +134,17 @@ func check(s streams, file string, fileOnly bool) error {
 	return err
 }
 
-// historyWarnings warns of a damaged history of updates. The daemon does not read it, so it need not be able to.
-func historyWarnings(file string) []string {
-	if _, err := history.Read(filepath.Dir(file)); err != nil && !errors.Is(err, fs.ErrPermission) {
-		return []string{err.Error()}
+// recordWarnings warns of a damaged history of updates, or record of starting clusters. The daemon reads neither, so
+// it need not be able to.
+func recordWarnings(file string) (warnings []string) {
+	_, ofHistory := history.Read(filepath.Dir(file))
+	_, ofStarts := setup.StartCluster(filepath.Dir(file), "")
+	for _, err := range []error{ofHistory, ofStarts} {
+		if err != nil && !errors.Is(err, fs.ErrPermission) {
+			warnings = append(warnings, err.Error())
+		}
 	}
-	return nil
+	return warnings
 }
 
 // errMayReload marks a failed check of a configuration that a reload may still accept.

@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // useConfiguration reloads the process of a configuration file that a bundle has replaced, or checks that it can
@@ -26,7 +31,10 @@ func useConfiguration(ctx context.Context, s streams, file string) error {
 		printWarnings(s, []string{"kuberelay is stopped, and only its service can tell whether it can read its secrets: start it"})
 		return nil
 	}
-	if err := checkStart(file); err != nil {
+	if err = checkStart(file); err == nil {
+		err = checkMachine(file)
+	}
+	if err != nil {
 		return fmt.Errorf("the files are written, but kuberelay is stopped on this host, and cannot start with them: %w", err)
 	}
 	return nil
@@ -41,5 +49,25 @@ func checkStart(file string) error {
 			return err
 		}
 		return credscope.CheckStart(cfg)
+	})
+}
+
+// checkMachine returns the problems that kuberelay check finds with this host, such as a missing directory. It leaves
+// out credentials, which [checkStart] judges, and the directories of sockets, which a service manager may create.
+func checkMachine(file string) error {
+	return daemonuser.Of(file).Do(func() error {
+		_, err := config.Check(file)
+		found, ok := errors.AsType[strictyaml.Problems](err)
+		if !ok {
+			return err
+		}
+		found = slices.DeleteFunc(found, func(p *strictyaml.Problem) bool {
+			ofSocket := p.Path == "admin.controlSocket" || strings.HasSuffix(p.Path, ".address")
+			return errors.As(p, new(*unavailable.FileError)) || ofSocket && errors.Is(p, fs.ErrNotExist)
+		})
+		if len(found) == 0 {
+			return nil
+		}
+		return found
 	})
 }

@@ -49,6 +49,19 @@ func TestAStoppedHostThatCannotStartIsNotUpdated(t *testing.T) {
 	m.update(1, "(?s)cannot start with them.*plugin.*: failed", "")
 	plugin(m.second)
 	m.update(0, ": updated", "")
+
+	noError(t, os.Mkdir(m.path("logs"), 0o700))
+	m.replaceIn("config.yaml", "/audit.jsonl", "/logs/audit.jsonl")
+	m.update(1, "(?s)cannot start with them.*audit.file.*: failed", "")
+	noError(t, os.Mkdir(m.second.path("logs"), 0o700))
+	m.update(0, ": updated", "")
+}
+
+func TestADamagedRecordOfStartingClustersIsNotSent(t *testing.T) {
+	m := newTeam(t)
+	write(t, m.path("start-clusters.json"), `{"ci": "prod",}`)
+	m.expect(0, "warning: .*start-clusters.json.*restore the file from another host", "check")
+	wantNone(t, m.update(1, "start-clusters.json.*restore the file from another host", ""), "Sending")
 }
 
 func TestALaterKubeconfigStartsWhereTheLastOneDid(t *testing.T) {

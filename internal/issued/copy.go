@@ -8,13 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
-
-// copyMarker is a file in the record's directory. Its presence means that the record came from another host. It has
-// the time of that host's last bundle.
-const copyMarker = "copied"
 
 // Export returns the record in dir for another host's [Import]. Of a client's expired certificates, it has only the
 // newest, which shows that the client's certificates are on record. The result is never nil, and the error is as for [Read].
@@ -58,7 +55,7 @@ func Import(dir string, exported []json.RawMessage) error {
 }
 
 func markAsCopy(dir string) error {
-	path := filepath.Join(dir, Directory, copyMarker)
+	path := filepath.Join(dir, Directory, authority.CopyMarker)
 	now := []byte(time.Now().UTC().Format("2006-01-02 15:04 MST") + "\n")
 	if old, err := os.Stat(path); err == nil {
 		return fileperm.Rewrite(path, now, old)
@@ -69,7 +66,7 @@ func markAsCopy(dir string) error {
 // CopyWarning returns a warning if the record in dir came from another host, which may have issued further
 // certificates since; otherwise "".
 func CopyWarning(dir string) string {
-	text, err := os.ReadFile(filepath.Join(dir, Directory, copyMarker))
+	text, err := os.ReadFile(filepath.Join(dir, Directory, authority.CopyMarker))
 	if err != nil {
 		return ""
 	}

@@ -19,7 +19,7 @@ import (
 // user whose last working certificate expires soon.
 func (d *doctor) userCertificates(ctx context.Context, cfg *config.Configuration) []Finding {
 	const check = "user-certificates"
-	if authority.LacksKey(filepath.Dir(d.options.File)) { // a copy of the record may lack a renewal
+	if authority.RecordIsElsewhere(filepath.Dir(d.options.File)) { // a copy of the record may lack a renewal
 		return nil
 	}
 	f := &findings{of: "users"}

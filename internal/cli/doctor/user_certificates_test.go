@@ -29,7 +29,6 @@ func TestBothSidesAreWarnedOfAUsersCertificate(t *testing.T) {
 		Clients:   []config.Client{{Name: "alice", Match: []identify.Match{{Certificate: &identify.CertificateMatch{CommonName: "alice"}}}}},
 		Listeners: []config.Listener{{TLS: &config.ListenerTLS{ClientCAFile: write(t, f.path(authority.CertFile), string(a.Pair().Certificate))}}},
 	}
-	key := write(t, f.path(authority.KeyFile), string(a.Pair().Key))
 	d := &doctor{options: Options{File: f.path("config.yaml"), Timeout: time.Minute}, now: time.Now}
 	if found := d.userCertificates(t.Context(), cfg); found != nil {
 		t.Errorf("without a record: %+v", found)
@@ -63,8 +62,9 @@ func TestBothSidesAreWarnedOfAUsersCertificate(t *testing.T) {
 	if found := d.userCertificates(t.Context(), cfg); len(found) != 1 || !strings.Contains(found[0].Text, "1.json is damaged") {
 		t.Errorf("with a damaged record: %+v", found)
 	}
-	if err := os.Remove(key); err != nil || d.userCertificates(t.Context(), cfg) != nil {
-		t.Errorf("a copy of the record is examined: %v", err)
+	write(t, f.path(authority.RecordDirectory+"/"+authority.CopyMarker), "")
+	if found := d.userCertificates(t.Context(), cfg); found != nil {
+		t.Errorf("a copy of the record is examined: %+v", found)
 	}
 }
 

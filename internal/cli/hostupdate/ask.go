@@ -51,6 +51,9 @@ func (u *Update) prepare(ctx context.Context, targets []config.HostPeer) (ready 
 	for _, r := range ahead {
 		u.warn(fmt.Sprintf("--force undoes the updates that %s has taken and this host lacks; the last is of %s", r.Host, r.History.LastUpdate()))
 	}
+	if len(ahead) > 0 && len(ready) < len(u.Own.Peers) {
+		u.warn("later updates from this host undo them at the other hosts too, without --force")
+	}
 	warnings, err := u.Files.Record(ctx, own, histories)
 	if err != nil {
 		return nil, fmt.Errorf("no host was updated: %w", err)
@@ -103,13 +106,18 @@ func (u *Update) refusal(own history.State, ahead []history.Reply) error {
 		"If a host above was removed or stolen, it must not get the CA key: run kuberelay hosts remove HOST%[1]s here, and try again.\n",
 		u.ConfigFlag)
 	key := message.ShellWord(filepath.Join(filepath.Dir(u.Own.Path), authority.KeyFile))
+	getKey, flags := "Unless it has "+key+", move that file there.", u.ConfigFlag
+	if u.NewAuthority { // this host's key does not belong to the other host's CA
+		getKey = "Unless that is this host, delete " + key + " here, and run there: kuberelay renew --new-authority" + u.ConfigFlag
+		flags = " --new-authority" + flags
+	}
 	if slices.ContainsFunc(ahead, func(r history.Reply) bool { return own.DivergesFrom(r.State) }) {
-		fmt.Fprintf(&b, "Otherwise, the histories have diverged. Choose this host, or one above that you trust. Unless it has %s, "+
-			"move that file there.\nRepeat the other side's changes on it, and run there: kuberelay hosts update --force%s\n", key, u.ConfigFlag)
+		fmt.Fprintf(&b, "Otherwise, the histories have diverged. Choose this host, or one above that you trust. %s\n"+
+			"Repeat the other side's changes on it, and run there: kuberelay hosts update --force%s\n", getKey, flags)
 	} else {
-		fmt.Fprintf(&b, "Otherwise, take over on one of them that you trust. Unless it has %s, move that file there.\n"+
+		fmt.Fprintf(&b, "Otherwise, take over on one of them that you trust. %s\n"+
 			"Repeat there what you have changed here, and run there: kuberelay hosts update%s\n"+
-			"To undo their updates on purpose, add --force here.\n", key, u.ConfigFlag)
+			"To undo their updates on purpose, add --force here.\n", getKey, flags)
 	}
 	b.WriteString("See docs/changes.md#if-an-update-is-refused")
 	return errors.New(b.String())

@@ -197,6 +197,16 @@ func TestUpdate(t *testing.T) {
 			func(in *installation) { in.onAsk = replying(map[string]string{"b": "a", "c": "ab"}) },
 			nil, "backup:\n  c: last update 2000-01-01 00:00 UTC\nFirst .*must not get the CA key.*one of them that you trust.*add --force here", 0,
 		},
+		"the key of a new CA is not moved": {
+			func(in *installation) { in.NewAuthority, in.onAsk = true, replying(map[string]string{"c": "ab"}) },
+			nil, "delete authority.key here, and run there: kuberelay renew --new-authority\n[^\n]*hosts update --new-authority\n", 0,
+		},
+		"force for one host warns of the others": {
+			func(in *installation) {
+				in.Force, in.Names, in.onAsk = true, []string{"c"}, replying(map[string]string{"c": "ab"})
+			},
+			sent{toC}, "warning: later updates .* without --force", time.Second,
+		},
 		"diverged histories need a choice": {
 			func(in *installation) {
 				in.own, in.onAsk = stateOf("ac"), replying(map[string]string{"b": "acd", "c": "ab"})

@@ -104,6 +104,9 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 		keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
 		hasKey = func(content []byte) bool { return bytes.Contains(content, keyLine) }
 	}
+	if _, err := readStarts(b.ConfigDirectory); err != nil { // it would replace the other host's good copy
+		return err
+	}
 	paths := append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile))
 	for _, name := range []string{portsFile, startsFile} {
 		if record := filepath.Join(b.ConfigDirectory, name); fileExists(record) {

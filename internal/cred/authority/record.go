@@ -11,16 +11,26 @@ import (
 // RecordDirectory is beside the CA's files, and has a file for each certificate issued to a user.
 const RecordDirectory = "certificates"
 
+// CopyMarker is a file in the [RecordDirectory]. Its presence means that the record came from another host. It has
+// the time of that host's last bundle.
+const CopyMarker = "copied"
+
 // LacksKey reports whether the CA key is known to be absent from a directory.
 func LacksKey(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, KeyFile))
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// HasRecord reports whether the CA in a directory has recorded any user certificates. Without the CA key, a record is
-// only a copy.
+// RecordIsElsewhere reports whether a directory has only a copy of the record that another host keeps. A missing CA
+// key alone does not show that, because an operator may keep the key offline between uses.
+func RecordIsElsewhere(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, RecordDirectory, CopyMarker))
+	return err == nil && LacksKey(dir)
+}
+
+// HasRecord reports whether the CA in a directory has recorded any user certificates.
 func HasRecord(dir string) bool {
-	if LacksKey(dir) {
+	if RecordIsElsewhere(dir) {
 		return false
 	}
 	entries, _ := os.ReadDir(filepath.Join(dir, RecordDirectory)) // kuberelay doctor reports a record that cannot be read

@@ -93,6 +93,9 @@ type ClusterStatus struct {
 	Reason    string           `json:"reason,omitempty"` // why it is not ready
 	Policy    string           `json:"policy,omitempty"` // the load balancing policy
 	Upstreams []UpstreamStatus `json:"upstreams"`        // its API servers, or the kuberelay hosts that lead to it
+	// Outage says why this host fails the requests of the cluster's clients, even if it is ready. It is absent while
+	// they are served. Some reads may still succeed, and so may a local listener's clients.
+	Outage string `json:"outage,omitempty"`
 	// Failing is true if at least three of the latest 32 requests have failed, one of them in the last two minutes.
 	Failing bool `json:"failing,omitempty"`
 	// APIVersion is the version of the upstreams that get the requests while versions differ.

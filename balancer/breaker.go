@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // BreakerState is the state of a circuit breaker.
@@ -104,9 +105,9 @@ func (b *breaker) configure(c BreakerConfig) {
 func (b *breaker) readyToTrip(n gobreaker.Counts) bool {
 	switch requests := uint64(n.Requests) + b.successes.Load().sum(b.clock.now()); {
 	case n.ConsecutiveFailures >= b.config.ConsecutiveFailures:
-		b.cause = fmt.Sprintf("it failed %d requests in a row", n.ConsecutiveFailures)
+		b.cause = "it failed " + message.Count(int(n.ConsecutiveFailures), "request") + " in a row"
 	case requests >= uint64(b.config.MinRequests) && float64(n.TotalFailures) >= b.config.FailureRatio*float64(requests):
-		b.cause = fmt.Sprintf("it failed %d of %d requests within %v", n.TotalFailures, requests, b.config.Window)
+		b.cause = fmt.Sprintf("it failed %d of %s within %v", n.TotalFailures, message.Count(int(requests), "request"), b.config.Window)
 	default:
 		return false
 	}

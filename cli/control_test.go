@@ -160,7 +160,8 @@ func TestTheConfigurationFileNamesTheSocket(t *testing.T) {
 		{"a file that has become invalid otherwise", "admin: {controlSocket: " + o.socket + "}\nclients: [{nonsense: 1}]\n", 0, ""},
 		{"a file that begins with an empty document", "---\n---\nadmin: {controlSocket: " + o.socket + "}\n", 0, ""},
 		{"a file without a socket", "admin: {address: '127.0.0.1:1'}\n", 1, "does not set admin.controlSocket"},
-		{"a file that is not valid YAML", "admin: {", 1, "error: --config: " + filepath.Join(dir, "k.yaml") + ": yaml: "},
+		{"a file that is not valid YAML", "admin: {", 1, "error: --config: " + filepath.Join(dir, "k.yaml") + ": line 1: "},
+		{"a wrong indentation far below", "admin:\n  a: 1\n  b:\n    c: 1\n    d: 1\n   e: 1\n", 1, ": line 6: "},
 		{"the way around such a file", "admin: {", 1, "without that file, pass --control-socket"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

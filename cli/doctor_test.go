@@ -105,3 +105,37 @@ func TestDoctorsTableNamesTheContextInPlaceOfTheDefaultCluster(t *testing.T) {
 		t.Errorf("%+v, want the context in each heading", r)
 	}
 }
+
+func TestDoctorGivesEachRemedyOnce(t *testing.T) {
+	got := findingsTable([]doctor.Finding{
+		{Of: "a", Check: "readyz", Verdict: doctor.Warning, Text: "refuses it", Do: "renew it"},
+		{Of: "b", Check: "readyz", Verdict: doctor.Failed, Text: "refuses it", Do: "renew it"},
+		{Of: "b", Check: "clock", Verdict: doctor.Warning, Text: "is ahead", Do: "set it"},
+		{Of: "b", Check: "tls", Verdict: doctor.Warning, Text: "has expired", Do: "set it"},
+		{Of: "process", Check: "token", Verdict: doctor.Warning, Text: "a is unusable", Do: "renew it"},
+		{Of: "process", Check: "token", Verdict: doctor.Warning, Text: "b is unusable", Do: "renew it"},
+	})
+	const want = `a
+  ! readyz  see [1] below
+
+b
+  ✗ readyz  see [1] below
+  ! clock   is ahead
+  ! tls     has expired
+            → set it
+
+process
+  ! token   see [1] below
+
+[1] 4 findings with one remedy
+  ✗ a; b: refuses it
+  ! process: a is unusable
+  ! process: b is unusable
+  → renew it
+
+6 checks: 0 ok, 5 warnings, 1 failed
+`
+	if got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}

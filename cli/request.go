@@ -139,7 +139,7 @@ func describeGrant(g admission.GrantState) string {
 	if g.For == "" {
 		return fmt.Sprintf("Granted: %s, until %s.", what, g.Until.Local().Format(time.RFC3339))
 	}
-	needs := fmt.Sprintf("%d of %d approvals", len(g.ApprovedBy), g.Approvals)
+	needs := fmt.Sprintf("%d of %s", len(g.ApprovedBy), message.Count(g.Approvals, "approval"))
 	return fmt.Sprintf("Requested: %s for %s; it has %s. An operator approves it with: kuberelay approve %s",
 		what, message.OneLine(g.For), needs, message.OneLine(g.Request))
 }

@@ -56,10 +56,10 @@ func TestARequestAndItsApproval(t *testing.T) {
 	}
 	do(`(?s)^GRANT +CLUSTER +AT MOST +APPROVALS +STATE\nall +test +4h +1 +-\n$`, "request")
 	do(`^There are no pending or active access requests`, "requests")
-	id := do(`^Requested: all on cluster test for 30m; it has 0 of 1 approvals. An operator approves it with: kuberelay approve ([0-9a-f]{10})\n$`,
+	id := do(`^Requested: all on cluster test for 30m; it has 0 of 1 approval. An operator approves it with: kuberelay approve ([0-9a-f]{10})\n$`,
 		"request", "all", "--for=30m", "--reason=ticket 4711")[1]
 	do(`waits for approval \(0 of 1\)`, "request")
-	do(id+` +bob +test +all +WAITS, 30m, 0 of 1 approvals +- +ticket 4711\n$`, "requests")
+	do(id+` +bob +test +all +WAITS, 30m, 0 of 1 approval +- +ticket 4711\n$`, "requests")
 
 	waiting := make(chan result)
 	go func() {

@@ -43,6 +43,9 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	b.Reset()
 	writeTable(&b, upstreamHeading(s), upstreamRows(s, now))
 	for _, c := range s.Clusters {
+		if c.Ready && c.Outage != "" { // otherwise a problem says the same
+			fmt.Fprintf(&b, "Requests for cluster %s are failing: %s.\n", message.OneLine(c.Name), message.OneLine(c.Outage))
+		}
 		if c.Failover != "" {
 			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
 		}
@@ -309,7 +312,7 @@ func grantRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, g := range s.Grants {
 		state := duration.HumanDuration(max(g.Until.Sub(now), 0)) + " left"
 		if g.Waits() {
-			state = fmt.Sprintf("WAITS, %s, %d of %d approvals", g.For, len(g.ApprovedBy), g.Approvals)
+			state = fmt.Sprintf("WAITS, %s, %d of %s", g.For, len(g.ApprovedBy), message.Count(g.Approvals, "approval"))
 		}
 		rows = append(rows, []any{g.Request, g.Client, g.Cluster, g.Policy, state, strings.Join(g.ApprovedBy, ", "), g.Reason})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 )
@@ -85,15 +86,24 @@ func (d *Daemon) hostFailure(g *generation) error {
 // hostState reports, for [admin.Metrics.Host], which clusters this host can serve and whether it is
 // drained. It ignores the health of the API servers, which has its own metrics.
 func (d *Daemon) hostState() (able map[string]bool, drained bool) {
+	able = make(map[string]bool)
+	for cluster, clients := range d.clientsByCluster() {
+		able[cluster] = clients.Err == nil
+	}
+	return able, !d.host.drainedSince().IsZero()
+}
+
+// clientsByCluster returns what this host knows about the clients of each cluster.
+func (d *Daemon) clientsByCluster() map[string]diagnosis.Clients {
 	g := d.current.Load()
 	failure := d.hostFailure(g)
 	state := d.clients.readiness(g, d.files.brokenSockets())
-	able = make(map[string]bool, len(g.clusters))
+	all := make(map[string]diagnosis.Clients, len(g.clusters))
 	for _, c := range g.clusters {
 		name := c.Config().Name
-		able[name] = failure == nil && state.Err(name) == nil
+		all[name] = diagnosis.Clients{Err: errors.Join(failure, state.Err(name)), ShareKubeconfig: state.AllUseKubeconfig(name)}
 	}
-	return able, !d.host.drainedSince().IsZero()
+	return all
 }
 
 // readiness collects the state that decides which clients this host can serve.

@@ -29,6 +29,8 @@ type statusReporter struct {
 	operators *operators
 	reloads   func() *reloadState
 
+	clientsByCluster func() map[string]diagnosis.Clients
+
 	views   views
 	traffic traffic.History
 }
@@ -46,6 +48,7 @@ type views struct {
 	expiring    stall.Query[[]admin.ExpiringStatus]
 	decisions   stall.Query[admin.DecisionsStatus]
 	notices     stall.Query[int]
+	readiness   stall.Query[map[string]diagnosis.Clients]
 }
 
 // connect sets up the views, and registers the metrics that are computed at each scrape.
@@ -71,6 +74,8 @@ func (r *statusReporter) connect() {
 	v.decisions.Beat = p.Beat("decisions")
 	v.notices.Read = r.decisions.webhook.Waiting
 	v.notices.Beat = p.Beat("webhook notices")
+	v.readiness.Read = r.clientsByCluster
+	v.readiness.Beat = p.Beat("readiness")
 
 	r.metrics.Gauges(r.gauges)
 	r.metrics.Connections(r.connections)
@@ -105,6 +110,7 @@ func (r *statusReporter) report() admin.Status {
 	credentials := r.views.credentials.Start()
 	expiring := r.views.expiring.Start()
 	decided := r.views.decisions.Start()
+	readiness := r.views.readiness.Start()
 	clusters := r.clusters(g)
 	s, _ := peers()
 	s.Version = r.options.Version
@@ -129,6 +135,10 @@ func (r *statusReporter) report() admin.Status {
 	}
 	s.Credentials, _ = credentials()
 	s.Credentials = r.files.nextStart.Describe(s.Credentials)
+	clientsOfCluster, _ := readiness()
+	for i, c := range s.Clusters {
+		s.Clusters[i].Outage = diagnosis.Outage(c, s.Credentials, clientsOfCluster[c.Name])
+	}
 	s.Certificates = r.certificates()
 	s.Issuers = r.issuers()
 	if g.audit != nil {

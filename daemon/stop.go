@@ -119,6 +119,9 @@ func awaitIdle(ctx context.Context, r *admission.Registry) error {
 	if poll(ctx, 10*time.Millisecond, func() bool { n = r.Len(); return n == 0 }) {
 		return nil
 	}
+	if n == 1 {
+		return errors.New("1 request was still in flight when the grace time ended, and was cut")
+	}
 	return fmt.Errorf("%d requests were still in flight when the grace time ended, and were cut", n)
 }
 

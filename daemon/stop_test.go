@@ -115,7 +115,7 @@ func TestGraceTimeCutsWhatIsLeft(t *testing.T) {
 	r.Servers[0].Await("GET /api/v1/pods", 1)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if err := r.Daemon.Stop(ctx); err == nil || !strings.Contains(err.Error(), "1 requests were still in flight") {
+	if err := r.Daemon.Stop(ctx); err == nil || !strings.Contains(err.Error(), "1 request was still in flight") {
 		t.Errorf("stop: %v, want what was cut", err)
 	}
 	if got := <-answered; got.Err == nil && got.Code != http.StatusBadGateway {

@@ -44,7 +44,7 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	d.files = newFiles(d.base, d.decisions, d.host.relay, &d.operators)
 	d.status = &statusReporter{
 		base: d.base, faults: d.faults, clients: d.clients, decisions: d.decisions, host: d.host,
-		files: d.files, operators: &d.operators, reloads: d.reloader.state.Load,
+		files: d.files, operators: &d.operators, reloads: d.reloader.state.Load, clientsByCluster: d.clientsByCluster,
 	}
 	d.status.connect()
 	d.metrics.Host(d.hostState)

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
@@ -41,7 +42,7 @@ func (c udpCheck) run(ctx context.Context, beat *stall.Beat) {
 		recheckAfter := max(c.profile.CheckInterval, 3*time.Duration(len(alive))*c.profile.ProbeInterval)
 		for _, p := range alive {
 			if ctx.Err() == nil && (p.udp == UDPBlocked || time.Since(p.udpSince) > recheckAfter) {
-				beat.Within(3*c.profile.ProbeInterval + c.profile.StreamTimeout)
+				beat.Within(3*c.profile.ProbeInterval + 2*c.profile.StreamTimeout)
 				c.found(p.name, c.reach(ctx, p.name, p.address))
 			}
 		}
@@ -66,10 +67,23 @@ func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort
 	if err != nil {
 		return UDPUnknown
 	}
-	// With the label, the peer does not count the connection as an error.
-	_ = memberlist.AddLabelHeaderToStream(conn, c.endpoint.label)
-	_ = conn.Close()
+	defer conn.Close()
+	if !c.responds(conn) {
+		return UDPUnknown
+	}
 	return UDPBlocked
+}
+
+// responds reports whether the peer's process closes an empty stream. Its kernel accepts a connection even while that
+// process is frozen.
+func (c udpCheck) responds(conn net.Conn) bool {
+	_ = conn.SetDeadline(time.Now().Add(c.profile.StreamTimeout))
+	// With the label, the peer does not count the connection as an error.
+	err := memberlist.AddLabelHeaderToStream(conn, c.endpoint.label)
+	if half, ok := conn.(interface{ CloseWrite() error }); ok && err == nil && half.CloseWrite() == nil {
+		_, err = conn.Read(make([]byte, 1))
+	}
+	return !neterr.IsTimeout(err)
 }
 
 // checkConflicts reports each name conflict in which both nodes respond, and forgets it if the other node does not. A
@@ -80,7 +94,7 @@ func (c udpCheck) checkConflicts(ctx context.Context, beat *stall.Beat) {
 		conflict := *stored
 		c.known.mu.Unlock()
 		isGone := func(text string) bool {
-			beat.Within(3*c.profile.ProbeInterval + c.profile.StreamTimeout)
+			beat.Within(3*c.profile.ProbeInterval + 2*c.profile.StreamTimeout)
 			address, err := netip.ParseAddrPort(text)
 			return err == nil && c.endpoint.allowed.Allows(address.Addr()) && c.reach(ctx, name, address) == UDPUnknown
 		}

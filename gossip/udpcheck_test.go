@@ -1,11 +1,16 @@
 package gossip
 
 import (
+	"io"
+	"net"
+	"net/netip"
 	"testing"
 	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/kuberelay/kuberelay/gossip/transport"
 )
 
 func TestBlockedUDPIsReported(t *testing.T) {
@@ -66,3 +71,44 @@ func TestUnreachablePeerIsNotReportedAsBlocked(t *testing.T) {
 		}
 	})
 }
+
+// The kernel accepts connections for a frozen process.
+func TestOnlyAProcessThatClosesTheStreamRespondsOverTCP(t *testing.T) {
+	here := netip.MustParseAddrPort("127.0.0.1:0")
+	tr, err := transport.Listen(t.Context(), transport.Addresses{Bind: here, Advertise: here}, transport.NewAllowList(nil), unmetered{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tr.Shutdown()
+	for running, timeout := range map[bool]time.Duration{true: time.Minute, false: 10 * time.Millisecond} {
+		peer, err := net.Listen("tcp", here.String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, err := tr.DialTimeout(peer.Addr().String(), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if running {
+			accepted, err := peer.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			go func() {
+				_, _ = io.Copy(io.Discard, accepted)
+				accepted.Close()
+			}()
+		}
+		check := udpCheck{endpoint: &endpoint{label: "mesh"}, profile: Profile{StreamTimeout: timeout}}
+		if got := check.responds(conn); got != running {
+			t.Errorf("the process runs: %t, and responds: %t", running, got)
+		}
+		conn.Close()
+		peer.Close()
+	}
+}
+
+type unmetered struct{}
+
+func (unmetered) CountBytes(string, string, int) {}
+func (unmetered) Refuse(transport.Refusal)       {}

@@ -38,6 +38,10 @@ func classify(err error) (ResultKind, string) {
 	if neterr.IsCertificate(err) {
 		return Certificate, certificateReason(err, time.Now())
 	}
+	if e, ok := errors.AsType[*neterr.ProxyError](err); ok {
+		kind, reason := classify(e.Err)
+		return kind, "egress proxy " + e.Address + ": " + reason
+	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return alertKind(op)
 	}

@@ -41,10 +41,10 @@ var kindDiagnoses = [resultKinds]cause.Cause{
 
 // diagnoseError returns the diagnosis of a sample that has failed with an error.
 func diagnoseError(kind ResultKind, err error) cause.Cause {
-	if kind == Certificate || kind == Credential || kind == Protocol { // these have several causes
-		return cause.OfError(err)
+	if kind == Pass || kind == Local { // no connection has failed
+		return kindDiagnoses[kind]
 	}
-	return kindDiagnoses[kind]
+	return cause.OfError(err)
 }
 
 // diagnoseResponse returns the diagnosis of a probe that got a response.

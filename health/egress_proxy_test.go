@@ -1,13 +1,20 @@
 package health
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"net/url"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -28,6 +35,37 @@ func TestAProbeSaysWhoseCertificateIsNotTrusted(t *testing.T) {
 		r := prober.Probe(t.Context(), Target{ID: server.Host, URL: server}, "/readyz", true)
 		if r.Kind != Certificate || !strings.Contains(r.Err.Error(), want) {
 			t.Errorf("%v: %v, want %q", r.Kind, r.Err, want)
+		}
+	}
+}
+
+func TestProbesAndRequestsBlameTheEgressProxy(t *testing.T) {
+	refused := &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	for _, scheme := range []string{"http", "socks5"} {
+		for kind, reason := range map[ResultKind]string{Refused: "egress proxy squid:3128: connection refused", ConnectTimeout: "through the egress proxy"} {
+			synctest.Test(t, func(t *testing.T) {
+				dial, err := httpclient.ProxyDial(&url.URL{Scheme: scheme, Host: "squid:3128"}, func(ctx context.Context, _, _ string) (net.Conn, error) {
+					if kind == Refused {
+						return nil, refused
+					}
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				r := NewHTTPProber(HTTPProberOptions{Dial: dial}).Probe(ctx, Target{URL: &url.URL{Scheme: "https", Host: "api:443"}}, "/readyz", true)
+				if r.Kind != kind || r.Diagnosis != cause.EgressProxy || !strings.Contains(r.Err.Error(), reason) {
+					t.Errorf("%s: %v, %s: %v", scheme, r.Kind, r.Diagnosis, r.Err)
+				}
+				_, err = dial(ctx, "tcp", "api:443")
+				if kind, _ := classify(err); diagnoseError(kind, err) != cause.EgressProxy {
+					t.Errorf("%s: a request's error %q is not blamed on the proxy", scheme, err)
+				}
+				time.Sleep(silence.SlowDial) // simulated; the probe's dial ends
+			})
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 const maxProbeBody = 64 << 10
@@ -76,6 +77,9 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 	if res.err != nil {
 		kind, reason := classify(res.err)
 		if kind == Timeout {
+			if errors.As(res.err, new(*neterr.ProxyError)) {
+				res.phase = phaseTunnel
+			}
 			reason = res.phase.timeout(path)
 			if res.phase == phaseDial || res.phase == phaseTunnel {
 				kind = ConnectTimeout
@@ -99,6 +103,9 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 	r.connectTime = res.connectTime
 	r.Host = hosts.ParseReport(res.body)
 	r.Revoked = hosts.IsRevocation(res.code, res.body)
+	if refusal := hosts.ParseRefusal(res.body); r.Kind == Credential && refusal != "" {
+		r.Err = &probeError{r.Err.Error(), errors.Join(r.Err, refusal)}
+	}
 	r.Diagnosis = diagnoseResponse(r, t)
 	return r
 }

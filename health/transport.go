@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -86,6 +87,7 @@ func (tr *transport) wrapDial(
 			ctx, cancel = context.WithTimeout(detached, silence.SlowDial)
 			defer cancel()
 		}
+		ctx = neterr.WithProxyTrace(ctx, func(address string) { ph.proxy.Store(&address) })
 		began := time.Now()
 		ph.enter(phaseDial)
 		err = guard.ErrPanicked
@@ -216,7 +218,7 @@ func roundTrip(ctx context.Context, rt *http.Transport, r *http.Request, limit i
 	resp, err := rt.RoundTrip(r.WithContext(traced))
 	if err != nil {
 		if ctx.Err() != nil {
-			err = ctx.Err()
+			err = ph.explain(ctx.Err())
 		} else if alert := alertOn(ph.conn); alert != nil {
 			err = alert
 		}
@@ -299,6 +301,19 @@ type phaseTracker struct {
 	probeCtx context.Context // ends with the probe, unlike the context of a dial
 	conn     net.Conn        // set if the request got a new connection; only the probe's goroutine uses it
 	sent     time.Time       // when the request got its connection; only the probe's goroutine uses it
+
+	proxy atomic.Pointer[string] // the address of the egress proxy, once a dial has used one
+}
+
+// explain returns the error that a dial in progress would return for the end of the probe's context.
+func (m *phaseTracker) explain(ended error) error {
+	if p := m.load(); p != phaseDial && p != phaseTunnel {
+		return ended
+	}
+	if address := m.proxy.Load(); address != nil {
+		return &neterr.ProxyError{Address: *address, Err: ended}
+	}
+	return &net.OpError{Op: "dial", Net: "tcp", Err: ended}
 }
 
 func (m *phaseTracker) enter(p phase) { m.Store(int32(p)) }

@@ -57,7 +57,7 @@ const fine = 4;
 
 // rank is lower the worse a cluster's problem is.
 function rank(c, routesOf) {
-  if (!c.ready) return 0;
+  if (c.outage) return 0;
   if (c.failing || !c.upstreams.some(u => u.state === 'READY' && !u.through)) return 1;
   const expected = c.upstreams.filter(u => !isPrivate(u));
   if (c.failoverLost || expected.some(u => u.state !== 'READY' || u.breaker !== 'closed' || u.failing)) return 2;
@@ -65,9 +65,15 @@ function rank(c, routesOf) {
 }
 
 function matches(c, routesOf, terms) {
-  const text = [c.name, c.ready ? '' : 'not served', c.failoverLost ? 'failover lost' : '', ...c.upstreams.flatMap(u =>
+  const text = [c.name, c.outage ? served(c).text : '', c.failoverLost ? 'failover lost' : '', ...c.upstreams.flatMap(u =>
     [u.id, u.name, u.state, u.reason, u.version, u.draining ? 'drained' : '', u.failing ? 'failing' : '', ...routesOf(c, u).map(r => r.text)])].join(' ').toLowerCase();
   return terms.every(term => text.includes(term));
+}
+
+// served shows the daemon's verdict. An upstream of a cluster that is ready still gets requests, and may serve some.
+function served(c) {
+  if (!c.outage) return { level: 'good', sign: '✓', text: 'served' };
+  return { level: 'bad', sign: '✗', text: c.ready ? 'failing' : 'not served' };
 }
 
 function cluster(c, routesOf, alone, now) {
@@ -82,11 +88,13 @@ function cluster(c, routesOf, alone, now) {
     d.section.append(d.heading, d.why, d.table.table);
     drawn.set(c.name, d);
   }
-  fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'),
+  const { level, sign, text } = served(c);
+  fill(d.heading, 'Cluster ', { text: c.name }, ' ', label(level, sign, text),
+    ...c.failing && !c.outage ? [' ', label('warn', '!', 'some requests fail')] : [],
     ...c.failoverLost ? [' ', label('warn', '!', 'failover lost')] : [], small(c.policy && `policy: ${c.policy}`),
     c.upstreams.some(u => u.apiVersion && u.apiVersion !== c.apiVersion) ? label('warn', '≠', `versions differ: ${c.apiVersion} is preferred`) : '');
-  fill(d.why, c.ready ? small(c.failover ?? '') : c.reason ?? '');
-  d.why.hidden = c.ready && !c.failover;
+  fill(d.why, ...c.outage ? words.withCode(c.outage) : [small(c.failover ?? '')]);
+  d.why.hidden = !c.outage && !c.failover;
   d.table.table.classList.toggle('alone', alone);
   d.table.show(c.upstreams.map(u => [u.id, server(u), health(u, now), label(words.breakers[u.breaker] ?? 'warn odd', '', u.breaker),
     [c.policy === 'sticky' ? words.number(u.clients) : '–', small(words.plural(u.streams, 'stream'))],

@@ -11,19 +11,26 @@ const few = 50; // rows before a button asks for the others
 const fewProblems = 10;
 
 function problems(all) {
-  const items = all.map(p => ({ tag: 'li', cls: p.severity, parts: [{ tag: 'b', text: `${p.severity}:` }, ` ${p.cause}\n→ ${p.remedy}`] }));
-  fill($('warnings'), ...items.slice(0, fewProblems));
-  fill($('other-warnings'), ...items.slice(fewProblems));
-  fill($('others-count'), words.plural(items.length - fewProblems, 'more problem'));
-  $('others').hidden = items.length <= fewProblems;
+  fill($('warnings'), ...cards(all.slice(0, fewProblems)));
+  fill($('other-warnings'), ...cards(all.slice(fewProblems)));
+  fill($('others-count'), words.plural(all.length - fewProblems, 'more problem'));
+  $('others').hidden = all.length <= fewProblems;
+}
+
+// cards has one item for each remedy. Its first problem is the most severe.
+function cards(some) {
+  const byRemedy = new Map();
+  for (const p of some) byRemedy.get(p.remedy)?.push(p) ?? byRemedy.set(p.remedy, [p]);
+  return [...byRemedy].map(([remedy, same]) => ({ tag: 'li', cls: same[0].severity, parts: [
+    ...same.flatMap(p => [{ tag: 'b', text: `${p.severity}:` }, ...words.withCode(` ${p.cause}\n`)]), ...words.withCode(`→ ${remedy}`)] }));
 }
 
 // draw shows a status; now is the time by the server's clock.
 export function draw(s, now) {
   const v = words.verdict(s);
   const level = words.levels[v.level];
-  $('verdict').className = v.level === 'error' ? 'bad' : v.level;
-  fill($('verdict'), label($('verdict').className, level.sign, level.word), ` ${v.text}.`);
+  $('verdict').className = level.sign === '✗' ? 'bad' : v.level;
+  fill($('verdict'), label($('verdict').className, level.sign, level.word), ...words.withCode(` ${v.text}.`));
   problems(s.problems);
   fill($('name'), s.node ?? '');
   fill($('about'), `${s.version}, up ${words.span(s.uptimeSeconds)}`);
@@ -89,7 +96,8 @@ function list(id, caption, columns, rows, note = '') {
 function peers(s, reach, now) {
   list('peers', 'Instances of kuberelay', ['Host', 'State', 'Clients use', 'Reaches API servers', 'Version', 'Configuration', 'Keys', 'UDP'],
     s.peers.map(p => [p.name, [{ cls: 'id', parts: admin(p) }, small(p.self ? 'this instance' : p.address)],
-      [state(p.state), p.self || !p.lastHeard ? '' : { tag: 'small', parts: ['heard ', ago(p.lastHeard, now, ' ago')] }],
+      [state(p.state), p.drained ? label('warn', '‖', 'drained') : '',
+        p.self || !p.lastHeard ? '' : { tag: 'small', parts: ['heard ', ago(p.lastHeard, now, ' ago')] }],
       advertised(s, p), reaches(reach.filter(r => r.host === p.name)), p.version || '–',
       p.configHash ? [{ tag: 'code', text: p.configHash.slice(0, 8) }, s.config?.hash && (p.configHash !== s.config.hash || p.configDiffersIn) ? label('warn', '≠', 'differs') : ''] : '–',
       p.keyIDs.join(', ') || '–',

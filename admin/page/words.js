@@ -42,6 +42,7 @@ export const levels = {
   good: { sign: '✓', word: 'All is well' },
   warn: { sign: '!', word: 'Attention' },
   error: { sign: '✗', word: 'Degraded' },
+  outage: { sign: '✗', word: 'Outage' },
   bad: { sign: '✗', word: 'Not serving' },
   lost: { sign: '?', word: 'Connection lost' },
 };
@@ -52,7 +53,7 @@ export const states = {
   DEGRADED: { sign: '◒', level: 'warn' },
   DOWN: { sign: '○', level: 'bad' },
   MISCONFIGURED: { sign: '⊘', level: 'bad' },
-  alive: { sign: '●', level: 'good' },
+  alive: { sign: '●', level: 'off' }, // it gossips, which does not show that it serves
   dead: { sign: '○', level: 'bad' },
   left: { sign: '–', level: 'off' },
 };
@@ -67,8 +68,12 @@ export const breakers = {
 export function verdict(s) {
   const summary = s.summary ?? '';
   if (s.clusters.some(c => !c.ready)) return { level: 'bad', text: summary };
-  const errors = s.problems.filter(p => p.severity === 'error').length;
-  if (errors > 0) return { level: 'error', text: `${plural(errors, 'error')}, listed below` + (summary && `; ${summary}`) };
+  if (s.clusters.some(c => c.outage)) return { level: 'outage', text: summary };
+  const [first, ...others] = s.problems.filter(p => p.severity === 'error');
+  if (first) {
+    const more = others.length > 0 && `and ${plural(others.length, 'more error')}`;
+    return { level: 'error', text: [first.cause.split('\n')[0], more, summary].filter(Boolean).join('; ') };
+  }
   return { level: s.problems.length > 0 ? 'warn' : 'good', text: summary };
 }
 
@@ -77,4 +82,12 @@ export function expiry(date, now) {
   if (!date) return 'unknown';
   const left = (Date.parse(date) - now) / 1000;
   return left > 0 ? `in ${span(left)}` : `${span(-left)} ago`;
+}
+
+// command matches the commands that messages name, with their flags. Other words may follow "kuberelay" in a sentence.
+const command = /\b(kubeadm certs renew all|kuberelay (?:hosts \w+|check|doctor|drain|rbac|reload|renew|requests|status)\b(?: --undo \S+| --[\w=-]+)*)/;
+
+// withCode splits a text into parts for fill in dom.js, and sets its commands as code.
+export function withCode(text) {
+  return text.split(command).map((part, i) => i % 2 ? { tag: 'code', text: part } : part);
 }

@@ -47,6 +47,9 @@ groups:
     expr: count without (upstream, state) (kuberelay_upstream_state{state="READY"})
   - record: cluster:kuberelay_upstreams_usable:sum
     expr: sum without (upstream, state) (kuberelay_upstream_state{state=~"READY|SUSPECT|DEGRADED"})
+  # When a host was last seen to have a cluster. A range selector cannot tell that a series has ended.
+  - record: cluster:kuberelay_host_can_serve:timestamp
+    expr: timestamp(kuberelay_host_can_serve)
 
 - name: kuberelay.process
   rules:
@@ -79,7 +82,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: kuberelay on {{ $labels.instance }} panics.
-      description: "It recovered from {{ $value | printf \"%.0f\" }} panics in 15 minutes, in \"{{ $labels.where }}\". Each ended one piece of work, such as a request, but not the process."
+      description: "Recovered panics in \"{{ $labels.where }}\" within 15 minutes: {{ $value | printf \"%.0f\" }}. Each ended one piece of work, such as a request, but not the process."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypanics
   # A watchdog ends the process within half a minute, so perhaps only one scrape shows it.
   - alert: KuberelayStalled
@@ -125,7 +128,8 @@ groups:
       summary: "No undrained host is left."
       description: "For 2 minutes, each host has been drained or down, so load balancers have no host. Run kuberelay hosts undrain on one."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayallhostsdrained
-  # The known clusters, without those that some undrained host serves. It needs no requests.
+  # The known clusters, without those that some undrained host serves. It needs no requests. A host that is down
+  # counts with the clusters of its last scrape. While it fires, it silences the alerts that say that clients are served.
   # Other alerts page instead if all hosts are gone or drained, and for a full disk, an expired
   # certificate or an issuer without keys. A host serves if only its health checks' credential is refused.
   - alert: KuberelayClusterUnavailable
@@ -133,7 +137,13 @@ groups:
       (
         count by (job, cluster) (last_over_time(kuberelay_upstream_state{state="READY"}[2m]))
         or
-        count by (job, cluster) (last_over_time(kuberelay_host_can_serve[1d]) and on (job, instance) up == 0)
+        count by (job, cluster) (
+          last_over_time(kuberelay_host_can_serve[1d]) and on (job, instance) up == 0
+          unless (
+            last_over_time(cluster:kuberelay_host_can_serve:timestamp[1d])
+            < on (job, instance) group_left () max by (job, instance) (last_over_time(cluster:kuberelay_host_can_serve:timestamp[1d]))
+          )
+        )
       )
       and on () last_over_time(kuberelay_upstream_state{state="READY"}[2m])
       unless
@@ -160,21 +170,24 @@ groups:
       description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable
   # The second part is for a host that does not say whether failover is lost: one of v0.13.0 or
-  # earlier, or one that cannot tell yet.
+  # earlier, or one that cannot tell yet. Silencing by a pending alert would restart the ten minutes.
   - alert: KuberelayNoRedundancy
     expr: |
-      last_over_time(kuberelay_failover_lost[2m]) == 1
-      or
       (
-        last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 1
+        last_over_time(kuberelay_failover_lost[2m]) == 1
         or
-        last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) - count without (upstream, state) (
-          last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT|DEGRADED"}[2m]) == 1
-          and ignoring (state) last_over_time(kuberelay_breaker_state{state="closed"}[2m]) == 0
-        ) <= 1
+        (
+          last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 1
+          or
+          last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) - count without (upstream, state) (
+            last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT|DEGRADED"}[2m]) == 1
+            and ignoring (state) last_over_time(kuberelay_breaker_state{state="closed"}[2m]) == 0
+          ) <= 1
+        )
+        and last_over_time(cluster:kuberelay_upstreams:count[2m]) > 1
+        unless last_over_time(kuberelay_failover_lost[2m])
       )
-      and last_over_time(cluster:kuberelay_upstreams:count[2m]) > 1
-      unless last_over_time(kuberelay_failover_lost[2m])
+      unless on (job, cluster) ALERTS{alertname="KuberelayClusterUnavailable", alertstate="firing"}
     for: 10m
     labels: {severity: warning}
     annotations:
@@ -314,7 +327,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "An aggregated API of cluster {{ $labels.cluster }} fails."
-      description: "For 10 minutes, requests for an API such as metrics.k8s.io have failed. The API servers serve the others. kubectl get apiservices shows which."
+      description: "For 10 minutes, requests for an API such as metrics.k8s.io have failed. That does not affect other APIs. kubectl get apiservices shows which."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayaggregatedapifailing
   - alert: KuberelayRetryBudgetExhausted
     expr: increase(kuberelay_retry_budget_exhausted_total[5m]) > 0
@@ -329,7 +342,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: Watches on cluster {{ $labels.cluster }} through {{ $labels.instance }} ended with their API server.
-      description: "{{ $value | humanize }} watches and followed logs found no other server to continue on within 15 minutes."
+      description: "Watches and followed logs that found no other server to continue on within 15 minutes: {{ $value | humanize }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaystreamsnotresumed
   - alert: KuberelayLatencyHigh
     expr: cluster_verb_quantile:kuberelay_request_duration_seconds:rate5m{quantile="0.99", verb=~"get|create|update|patch|delete"} > 1
@@ -451,7 +464,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: Clients of {{ $labels.instance }} fail because a credential cannot be obtained, or is refused.
-      description: "{{ $value | humanize }} requests in 5 minutes have failed for that reason."
+      description: "Requests that have failed for that reason within 5 minutes: {{ $value | humanize }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialunavailable
   - alert: KuberelayCredentialRefused
     expr: last_over_time(kuberelay_credential_refused[2m]) == 1
@@ -506,7 +519,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: The configuration file of {{ $labels.instance }} was refused.
-      description: The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail.
+      description: The previous configuration is still in effect, so the change has not granted or withdrawn anything. kuberelay status says whether to correct the file or to restart.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigreloadfailed
   - alert: KuberelayHostDrained
     expr: last_over_time(kuberelay_host_drained[2m]) == 1
@@ -603,7 +616,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} has lost peers."
-      description: "{{ $value }} peers disappeared without leaving. Requests are not affected, but drains and revocations do not reach those peers."
+      description: "Peers that disappeared without leaving: {{ $value }}. That fails no request, but drains and revocations do not reach those peers."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypeerfailed
   # Assumes that all instances of a job form one mesh.
   - alert: KuberelayPeersMissing
@@ -620,7 +633,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "UDP from {{ $labels.instance }} does not reach its peers."
-      description: "{{ $value }} peers answer over TCP but not over UDP. Updates take seconds longer, and peers are sometimes considered dead."
+      description: "Peers that respond over TCP but not over UDP: {{ $value }}. Updates take seconds longer, and peers are sometimes considered dead."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipudpblocked
   - alert: KuberelayGossipForeign
     expr: rate(kuberelay_gossip_ignored_total{reason=~"key|plaintext|label|cidr"}[5m]) > 0
@@ -644,16 +657,18 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} is cut off from API servers that its peers reach."
-      description: "It sees {{ $value }} API servers DOWN that most peers see up. The fault is in that host's network, not in the servers."
+      description: "API servers that it sees DOWN, and most peers see up: {{ $value }}. The fault is in that host's network, not in the servers."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayisolated
-  # Probes keep a connection open on each route through a peer.
+  # Probes keep a connection open on each route through a peer, even if it does not work.
   - alert: KuberelayRelaying
-    expr: sum without (peer) (last_over_time(kuberelay_relayed_connections[2m])) > 0
+    expr: |
+      sum without (peer) (last_over_time(kuberelay_relayed_connections[2m])) > 0
+      unless on (job, cluster) ALERTS{alertname="KuberelayClusterUnavailable", alertstate="firing"}
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} reaches cluster {{ $labels.cluster }} through a peer."
-      description: Its own way to the API servers has failed. Its clients are served, but depend on a second host.
+      description: Its own way to the API servers has failed. Its clients depend on a second host.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrelaying
   - alert: KuberelayRelayUnusable
     expr: last_over_time(kuberelay_relay_peer_reachable[2m]) == 0
@@ -669,7 +684,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} does not take part in gossip."
-      description: It cannot listen for peers, and keeps trying. Requests are not affected, but drains and revocations are not exchanged with other hosts.
+      description: It cannot listen for peers, and keeps trying. That fails no request, but drains and revocations are not exchanged with other hosts.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipnotrunning
   # Long enough for a change to be rolled out.
   - alert: KuberelayConfigDrift
@@ -678,5 +693,5 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} and its peers have different configurations."
-      description: "The configuration of {{ $value }} peers has differed for 30 minutes. A client's rights may depend on the host."
+      description: "Peers whose configuration has differed for 30 minutes: {{ $value }}. A client's rights may depend on the host."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigdrift

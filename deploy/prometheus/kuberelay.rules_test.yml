@@ -102,7 +102,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", where: "request", severity: "warning"}
       exp_annotations:
         summary: "kuberelay on bastion-1:9801 panics."
-        description: "It recovered from 3 panics in 15 minutes, in \"request\". Each ended one piece of work, such as a request, but not the process."
+        description: "Recovered panics in \"request\" within 15 minutes: 3. Each ended one piece of work, such as a request, but not the process."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypanics"
   - {eval_time: 50m, alertname: KuberelayPanics, exp_alerts: []}
 - name: the health checks of a cluster hang, until the watchdog restarts the process
@@ -491,7 +491,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
       exp_annotations:
         summary: "Watches on cluster prod through bastion-1:9801 ended with their API server."
-        description: "30 watches and followed logs found no other server to continue on within 15 minutes."
+        description: "Watches and followed logs that found no other server to continue on within 15 minutes: 30."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaystreamsnotresumed"
   - {eval_time: 40m, alertname: KuberelayStreamsNotResumed, exp_alerts: []}
 - name: one get in ten takes more than a second
@@ -671,8 +671,8 @@ tests:
 - name: an issuer goes down after an hour, and stays down
   interval: 1m
   input_series:
-  - {series: 'kuberelay_issuer_up{job="kuberelay", instance="bastion-1:9801", issuer="https://login.example.org"}', values: '1x60 0x1440'}
-  - {series: 'kuberelay_issuer_keys_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", issuer="https://login.example.org"}', values: '86400+60x60 90000x1440'}
+  - {series: 'kuberelay_issuer_up{job="kuberelay", instance="bastion-1:9801", issuer="https://login.example.org"}', values: '1x60 0x1445'}
+  - {series: 'kuberelay_issuer_keys_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", issuer="https://login.example.org"}', values: '86400+60x60 90000x1445'}
   alert_rule_test:
   - {eval_time: 70m, alertname: KuberelayIssuerUnreachable, exp_alerts: []}
   - eval_time: 80m
@@ -726,7 +726,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", reason: "credential", severity: "warning"}
       exp_annotations:
         summary: "Clients of bastion-1:9801 fail because a credential cannot be obtained, or is refused."
-        description: "30 requests in 5 minutes have failed for that reason."
+        description: "Requests that have failed for that reason within 5 minutes: 30."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialunavailable"
 - name: a configuration file is refused
   interval: 1m
@@ -740,7 +740,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "The configuration file of bastion-1:9801 was refused."
-        description: "The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail."
+        description: "The previous configuration is still in effect, so the change has not granted or withdrawn anything. kuberelay status says whether to correct the file or to restart."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigreloadfailed"
 - name: a configuration file is refused, and corrected within a minute
   interval: 1m
@@ -913,7 +913,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "bastion-1:9801 has lost peers."
-        description: "1 peers disappeared without leaving. Requests are not affected, but drains and revocations do not reach those peers."
+        description: "Peers that disappeared without leaving: 1. That fails no request, but drains and revocations do not reach those peers."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaypeerfailed"
 - name: one of three peers sees only one of the others
   interval: 1m
@@ -954,7 +954,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "UDP from bastion-1:9801 does not reach its peers."
-        description: "2 peers answer over TCP but not over UDP. Updates take seconds longer, and peers are sometimes considered dead."
+        description: "Peers that respond over TCP but not over UDP: 2. Updates take seconds longer, and peers are sometimes considered dead."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipudpblocked"
 - name: a peer has another key
   interval: 1m
@@ -998,7 +998,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "bastion-1:9801 is cut off from API servers that its peers reach."
-        description: "It sees 3 API servers DOWN that most peers see up. The fault is in that host's network, not in the servers."
+        description: "API servers that it sees DOWN, and most peers see up: 3. The fault is in that host's network, not in the servers."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayisolated"
 - name: an API server dies, and one host knows it first
   interval: 1m
@@ -1020,7 +1020,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
       exp_annotations:
         summary: "bastion-1:9801 reaches cluster prod through a peer."
-        description: "Its own way to the API servers has failed. Its clients are served, but depend on a second host."
+        description: "Its own way to the API servers has failed. Its clients depend on a second host."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrelaying"
 - name: a firewall closes the port of one peer's relay
   interval: 1m
@@ -1050,7 +1050,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "bastion-1:9801 does not take part in gossip."
-        description: "It cannot listen for peers, and keeps trying. Requests are not affected, but drains and revocations are not exchanged with other hosts."
+        description: "It cannot listen for peers, and keeps trying. That fails no request, but drains and revocations are not exchanged with other hosts."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipnotrunning"
 - name: one host of three was not given the new configuration
   interval: 1m
@@ -1065,7 +1065,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "bastion-1:9801 and its peers have different configurations."
-        description: "The configuration of 2 peers has differed for 30 minutes. A client's rights may depend on the host."
+        description: "Peers whose configuration has differed for 30 minutes: 2. A client's rights may depend on the host."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigdrift"
 
 # Just below a threshold, just before an alert's time, and just after its window.
@@ -1180,7 +1180,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
         summary: "The configuration file of bastion-1:9801 was refused."
-        description: "The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail."
+        description: "The previous configuration is still in effect, so the change has not granted or withdrawn anything. kuberelay status says whether to correct the file or to restart."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigreloadfailed"
 - name: a failed scrape neither resolves an alert nor adds one
   interval: 1m
@@ -1737,7 +1737,7 @@ tests:
     - exp_labels: {job: "kuberelay", cluster: "prod", severity: "warning"}
       exp_annotations:
         summary: "An aggregated API of cluster prod fails."
-        description: "For 10 minutes, requests for an API such as metrics.k8s.io have failed. The API servers serve the others. kubectl get apiservices shows which."
+        description: "For 10 minutes, requests for an API such as metrics.k8s.io have failed. That does not affect other APIs. kubectl get apiservices shows which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayaggregatedapifailing"
 - name: a broken metrics-server hides no other failures
   interval: 1m
@@ -1759,3 +1759,38 @@ tests:
   - eval_time: 20m
     expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Kuberelay(ErrorRatioHigh|AggregatedAPIFailing)"})
     exp_samples: []
+- name: all API servers hang, so no alert says that clients are served, until one server is back
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '0x20 1x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="DEGRADED"}', values: '1x20 0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="b", state="READY"}', values: '0x41'}
+  - {series: 'kuberelay_relayed_connections{job="kuberelay", instance="bastion-1:9801", cluster="prod", peer="bastion-2"}', values: '2x41'}
+  promql_expr_test:
+  - expr: count by (alertname, cluster) (ALERTS{alertstate="firing", alertname=~"Kuberelay(ClusterUnavailable|NoRedundancy|Relaying)"})
+    eval_time: 18m
+    exp_samples:
+    - {labels: '{alertname="KuberelayClusterUnavailable", cluster="prod"}', value: 1}
+  - expr: count by (alertname, cluster) (ALERTS{alertstate="firing", alertname=~"Kuberelay(ClusterUnavailable|NoRedundancy|Relaying)"})
+    eval_time: 40m
+    exp_samples:
+    - {labels: '{alertname="KuberelayNoRedundancy", cluster="prod"}', value: 1}
+    - {labels: '{alertname="KuberelayRelaying", cluster="prod"}', value: 1}
+- name: a host is down that has dropped the cluster old, and is the only one with staging
+  interval: 1m
+  input_series:
+  - {series: 'up{job="kuberelay", instance="bastion-1:9801"}', values: '1x20 0x10'}
+  - {series: 'up{job="kuberelay", instance="bastion-2:9801"}', values: '1x31'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="old"}', values: '1x5 stale'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="staging"}', values: '1x20 stale'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-2:9801", cluster="staging"}', values: '1x5 stale'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-2:9801", cluster="prod"}', values: '1x31'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-2:9801", cluster="prod", upstream="a", state="READY"}', values: '1x31'}
+  promql_expr_test:
+  - expr: count by (alertname, cluster) (ALERTS{alertstate="firing", alertname=~"Kuberelay(ClusterUnavailable|NoRedundancy|Relaying)"})
+    eval_time: 20m
+    exp_samples: []
+  - expr: count by (alertname, cluster) (ALERTS{alertstate="firing", alertname=~"Kuberelay(ClusterUnavailable|NoRedundancy|Relaying)"})
+    eval_time: 30m
+    exp_samples:
+    - {labels: '{alertname="KuberelayClusterUnavailable", cluster="staging"}', value: 1}

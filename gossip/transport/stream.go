@@ -54,6 +54,14 @@ func (s *stream) Write(p []byte) (int, error) {
 }
 
 // Close implements [net.Conn].
+// CloseWrite ends what this side sends.
+func (s *stream) CloseWrite() error {
+	if tcp, ok := s.Conn.(*net.TCPConn); ok {
+		return tcp.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
 func (s *stream) Close() error {
 	s.closed()
 	return s.Conn.Close()

@@ -2,6 +2,8 @@
 // to its severity, text and remedy. The status, its page, doctor, the log and kuberelay's own errors all use it.
 package cause
 
+import "slices"
+
 // Cause is the value of the field cause in the status API, so it must not change. A status from a later release may
 // have values that this one does not know.
 type Cause string
@@ -161,6 +163,15 @@ func (c Cause) Remedy(r Reader) string {
 		return entry.operator
 	}
 	return entry.remedy
+}
+
+// Among returns an upstream's cause, given those of all upstreams of its cluster. If one of them works, a refused
+// credential is the fault of the upstream that refuses it.
+func (c Cause) Among(all []Cause) Cause {
+	if c == Unauthorized && slices.Contains(all, None) {
+		return UnauthorizedHere
+	}
+	return c
 }
 
 // Main returns the cause that best explains why none of a cluster's upstreams serves: the first one that comes

@@ -12,10 +12,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
-// OfError returns the cause of a dial or request that got no response.
+// OfError returns the cause of a dial or request that got no response. Probes, requests and doctor all use it.
 func OfError(err error) Cause {
 	ofProxy := errors.As(err, new(*neterr.ProxyError))
 	switch {
+	case neterr.Of(err).LocalShortage():
+		return LocalFailure
 	case ofProxy && neterr.IsCertificate(err):
 		return EgressProxyCertificate
 	case ofProxy:
@@ -40,8 +42,6 @@ func OfError(err error) Cause {
 		return Timeout
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, net.ErrClosed):
 		return Reset
-	case neterr.Of(err).LocalShortage():
-		return LocalFailure
 	}
 	return Protocol
 }

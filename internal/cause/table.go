@@ -19,6 +19,7 @@ const (
 	askAboutGrants   = "ask kuberelay's operator to give all hosts the same clients and grants"
 	askAboutToken    = "ask kuberelay's operator to repair the hosts' credential"
 	askForKubeconfig = "log in again, or ask kuberelay's operator for a new kubeconfig"
+	followHostReason = "if the host says that your credential has expired, log in again; otherwise show its reason to kuberelay's operator"
 	seeServerLog     = "see the API server's own log"
 	waitForIt        = "wait: kuberelay uses it again once it is ready"
 	compareServers   = "compare the API servers' authentication flags, service account keys, client CAs and clocks"
@@ -28,6 +29,9 @@ const (
 	logInAgain       = "log in again, or repair the kubeconfig's user, and then send a request; its 503 has the details"
 	repairCredential = "restore its file, or repair its exec plugin or the credential that requests it; kuberelay doctor shows the error"
 )
+
+// UnlessServersDisagree follows the remedy for a refused credential that has not been tried at all API servers.
+const UnlessServersDisagree = ". Only if some requests with it succeed, " + compareServers
 
 // unknown is the row of a cause from a later release.
 var unknown = entry{remedy: "check that server: kuberelay keeps probing it", viaHosts: askAboutHost}
@@ -99,7 +103,7 @@ var table = map[Cause]entry{
 
 	Unauthorized: {
 		remedy: renewKubeconfig, operator: renewAsOperator,
-		viaHosts: askForKubeconfig,
+		viaHosts: followHostReason,
 	},
 	ClientCertificate: {remedy: "give the kubeconfig a client certificate that the server accepts: compare its CA and expiry"},
 	UnauthorizedHere:  {remedy: "another server accepts the credential: " + compareServers, viaHosts: askAboutHost},
@@ -158,7 +162,7 @@ var table = map[Cause]entry{
 
 	CredentialRefused: {
 		text: "its clients' requests fail", remedy: renewKubeconfig, operator: renewAsOperator,
-		viaHosts: askForKubeconfig,
+		viaHosts: followHostReason,
 	},
 	CredentialUnreadable: {
 		severity: Warning, text: "is missing, unreadable or invalid, so its clients get 503",

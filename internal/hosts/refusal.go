@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // ErrNoGrantAnywhere is why a proxy refuses a write itself: see [NoGrant].
@@ -59,6 +61,21 @@ const RefusedCredentialCause = "UpstreamCredential"
 func IsRefusedCredential(code int, body []byte) bool {
 	_, causes := parseStatus(body)
 	return code == http.StatusBadGateway && slices.Contains(causes, statusCause{RefusedCredentialCause})
+}
+
+// RefusalError is the reason that a host has given for its 401.
+type RefusalError string
+
+func (e RefusalError) Error() string { return string(e) }
+
+// ParseRefusal returns the reason in a 401, fit for a log line. It is empty for an API server's, which has no cause.
+func ParseRefusal(body []byte) RefusalError {
+	const longest = 300
+	text, causes := parseStatus(body)
+	if len(causes) == 0 {
+		return ""
+	}
+	return RefusalError(message.Cut(message.OneLine(text), longest))
 }
 
 type statusCause struct{ Reason string }

@@ -41,7 +41,30 @@ func TestThePageShowsFailingRequests(t *testing.T) {
 	s.Clusters[0].Failing, s.Clusters[0].Upstreams[0].Source = true, admin.SourceFlag
 	p := chromium.open(t, startRelay(t, s).base, desk)
 	p.await(shown)
-	p.shows(map[string]string{"#verdict": "✗ Degraded 1 error, listed below.", "#clusters .id + small": "configured"})
+	p.shows(map[string]string{"#verdict": "✗ Degraded requests for cluster prod failed", "#clusters .id + small": "configured"})
 	p.warnsOf("Error: requests for cluster prod failed")
 	p.screenshot("degraded")
+}
+
+func TestThePageTicksNoClusterInAnOutage(t *testing.T) {
+	s := calm()
+	s.Clusters[0].Outage = "cluster prod refuses the credential ann"
+	for _, name := range []string{"ann", "bob"} {
+		s.Credentials = append(s.Credentials, admin.CredentialStatus{Name: name, Error: "refused", Cause: "credential-refused"})
+	}
+	s.Config = &admin.ConfigStatus{NeedRestart: []string{"admin"}}
+	p := chromium.open(t, startRelay(t, s).base, desk)
+	p.await(shown)
+	p.shows(map[string]string{
+		"#verdict":                "✗ Outage requests for cluster prod are failing: cluster prod refuses the credential ann.",
+		"#clusters h2":            "✗ failing",
+		"#warnings li.error code": "kuberelay renew --kubeconfig=KUBECONFIG",
+	})
+	var backgrounds []string
+	p.eval(`[...document.querySelectorAll('#warnings li')].map(li => getComputedStyle(li).backgroundColor)`, &backgrounds)
+	if len(backgrounds) != 2 || backgrounds[0] == backgrounds[1] {
+		t.Errorf("want one card for both errors, and another color for the warning: %q", backgrounds)
+	}
+	p.warnsOf("credential ann: refused", "credential bob: refused")
+	p.screenshot("outage")
 }

@@ -159,6 +159,7 @@ func TestPromisedAnOpenBreakerIsNoFailover(t *testing.T) {
 func TestPromisedIsolatedErrorsBlameNobody(t *testing.T) {
 	apply := stageRequest{"an apply", http.MethodPatch, collection + "/one", ""}
 	top := stageRequest{"kubectl top", http.MethodGet, "/apis/metrics.k8s.io/v1beta1/nodes", ""}
+	deployment := stageRequest{"a built-in group", http.MethodPatch, "/apis/apps/v1/namespaces/default/deployments/one", ""}
 	for _, c := range []struct {
 		request  stageRequest
 		code     int
@@ -169,6 +170,7 @@ func TestPromisedIsolatedErrorsBlameNobody(t *testing.T) {
 		{top, 503, "service unavailable", true},
 		{top, 503, "error trying to reach service: connection refused", true},
 		{apply, 500, "Internal error occurred: no matching prefix found", false},
+		{deployment, 500, "error trying to reach service: cluster agent disconnected", false}, // from a gateway
 	} {
 		onStage(t, threeServers, func(s *stage) {
 			fault := faultIf(func(r *http.Request) bool { return r.URL.Path == c.request.target }, plainError(c.code, c.message))
@@ -179,7 +181,7 @@ func TestPromisedIsolatedErrorsBlameNobody(t *testing.T) {
 				s.ask(c.request)
 			}
 			moved := s.logs.FilterMessageSnippet("client moves").Len() > 0
-			if failing := s.front.running().Status().Clusters[0].Failing; failing == c.isolated || moved == c.isolated {
+			if failing := s.front.running().Status().Clusters[0].Failing; failing == c.isolated || moved != (!c.isolated && c.request == apply) {
 				s.t.Errorf("after %q, the cluster is failing: %t, and the client has moved: %t", c.message, failing, moved)
 			}
 		})

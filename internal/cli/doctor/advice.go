@@ -58,14 +58,10 @@ func (d *doctor) setting(withFlags, withFile string) string {
 	return withFile
 }
 
-// compareWith is the advice if a server refuses a credential that another one accepts.
+// compareWith is the remedy for [cause.UnauthorizedHere], with the name of the other server.
 func compareWith(accepting *server) string {
 	return accepting.id + " accepts it: " + cause.CredentialDisputed.Remedy(cause.Reader{})
 }
-
-// unlessServersDisagree follows the advice to renew a credential that was tried at only one address. That may be a
-// load balancer's, and a refused credential discovers no other.
-var unlessServersDisagree = ". Only if some requests with it succeed, " + cause.CredentialDisputed.Remedy(cause.Reader{})
 
 // unit returns the packaged unit that reads the configuration; "" if there is none.
 func (d *doctor) unit() string {

@@ -55,6 +55,7 @@ type server struct {
 	verified   bool   // it has passed the cluster identity check
 	failing    bool   // it has failed its health check, or a read
 	discovered bool   // known only through discovery
+	advertised bool   // see [cluster.KnownHost]
 	perNode    bool   // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
 	named      bool   // the user has listed it in addition to the kubeconfig's server
 	namedAgain bool   // see [verify.Address.NamedAgain]
@@ -119,7 +120,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	f.list = nil
 	noCredential := s.lease == nil && d.options.Fallback == "" // refusals would say nothing about the user
 	if len(s.responsive) == 0 || noCredential {
-		return s.blameRefusingServers(list, servers), s
+		return d.adviseOnRefusals(s, list, servers), s
 	}
 	more := d.discovery(ctx, f, s, servers)
 	ofMore := inParallel(more, examine)
@@ -127,6 +128,11 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	ofUnlisted := inParallel(unlisted, examine)
 	servers = slices.Concat(servers, more, unlisted)
 	unverified := d.verify(s, servers)
+	for _, target := range servers {
+		if target.advertised {
+			s.lookup.Advertised = append(s.lookup.Advertised, target.id)
+		}
+	}
 	s.failover = endpoints.Gather(s.lookup, s.addresses(servers), d.options.File == "")
 	if s.failover.ArePrivate() {
 		ofMore = asPrivate(ofMore)
@@ -138,7 +144,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 		d.groups(ctx, f, s)
 		d.progress(ctx, f, s)
 	}
-	return s.blameRefusingServers(slices.Concat(list, f.list, ofMore), servers), s
+	return d.adviseOnRefusals(s, slices.Concat(list, f.list, ofMore), servers), s
 }
 
 // kubeconfig examines the connection and its user's credential.
@@ -230,6 +236,7 @@ func (s *clusterState) servers(ctx context.Context, d *doctor, known []cluster.K
 		for _, added := range all[before:] {
 			added.serverName = h.ServerName
 			added.discovered = i > 0
+			added.advertised = h.Advertised
 		}
 	}
 	for _, value := range s.config.Servers {

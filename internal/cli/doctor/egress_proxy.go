@@ -7,7 +7,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
-	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -24,13 +23,10 @@ func (d *doctor) tunnel(ctx context.Context, f *findings, s *clusterState, targe
 	ctx, cancel := d.step(ctx)
 	defer cancel()
 	conn, err := s.dialer(target)(ctx, "tcp", target.id)
-	switch {
-	case err == nil:
+	if err != nil {
+		d.report(f, s, target, "egress-proxy", cause.OfError(err), "no connection to %s: %v", target.id, err)
+	} else {
 		conn.Close()
-	case neterr.IsCertificate(err):
-		d.report(f, s, target, "egress-proxy", cause.EgressProxyCertificate, "%v", err)
-	default:
-		d.report(f, s, target, "egress-proxy", cause.EgressProxy, "no connection to %s: %v", target.id, err)
 	}
 	return err == nil
 }

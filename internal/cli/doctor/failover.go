@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -90,10 +91,22 @@ func withOneFailoverFinding(found []Finding) []Finding {
 
 // isKuberelay reports whether the server is a kuberelay, which chooses among the API servers itself.
 func (s *clusterState) isKuberelay(ctx context.Context) bool {
-	target := *s.responsive[0]
+	return s.hostReport(ctx, *s.responsive[0]) != nil
+}
+
+// hostProblem returns the problem that a server reports if it is a kuberelay host. A host responds to that at once,
+// even while the requests that it forwards hang.
+func (s *clusterState) hostProblem(ctx context.Context, target *server) hosts.Problem {
+	ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
+	defer cancel()
+	return cmp.Or(s.hostReport(ctx, *target), new(hosts.Report)).Problem
+}
+
+// hostReport returns nil unless a server responds as a kuberelay host.
+func (s *clusterState) hostReport(ctx context.Context, target server) *hosts.Report {
 	target.accept = hosts.Accept
-	a, err := s.requestAt(ctx, &target, nil, http.MethodGet, "/readyz", nil)
-	return err == nil && hosts.ParseReport(a.body) != nil
+	a, _ := s.requestAt(ctx, &target, nil, http.MethodGet, "/readyz", nil) // a failed request has no report
+	return hosts.ParseReport(a.body)
 }
 
 // asPrivate turns the findings about private addresses into one for each, which needs no action.

@@ -85,32 +85,37 @@ func (d *doctor) reportRead(f *findings, s *clusterState, target *server) bool {
 	return false
 }
 
-// blameRefusingServers changes the advice for servers that refuse the kubeconfig's credential, if another
-// server accepts it, or may do so.
-func (s *clusterState) blameRefusingServers(found []Finding, servers []*server) []Finding {
-	if s.viaHosts {
-		return found // the user can compare no hosts
-	}
-	accepting := slices.IndexFunc(servers, func(other *server) bool {
-		return other.health != nil && other.health.Kind == health.Pass && other.url.Scheme == "https" &&
-			!other.noUID.Unauthenticated // a gateway may respond to the probe itself
-	})
+// adviseOnRefusals completes the advice for servers that refuse the kubeconfig's credential, which depends on the others.
+func (d *doctor) adviseOnRefusals(s *clusterState, found []Finding, servers []*server) []Finding {
+	var accepting *server
+	var all []cause.Cause
 	refusing := make(map[string]bool) // by heading
 	for _, target := range servers {
-		refusing[serverHeading(s.config.Name, target.id)] = target.health != nil && target.health.Kind == health.Credential
+		if target.acceptsCredential() {
+			accepting = target
+			all = append(all, cause.None)
+		}
+		refusing[serverHeading(s.config.Name, target.id)] = target.cause == cause.Unauthorized
 	}
-	probeCheck := strings.TrimPrefix(s.probePath(), "/")
-	for i := range found {
-		switch f := &found[i]; {
-		case !refusing[f.Of] || f.Check != probeCheck:
-			continue
-		case accepting >= 0:
-			f.Do = compareWith(servers[accepting])
-		case len(servers) == 1:
-			f.Do += unlessServersDisagree
+	remedy := d.remedy(s, cause.Unauthorized)
+	switch {
+	case s.viaHosts: // the user can compare no hosts
+	case cause.Unauthorized.Among(all) == cause.UnauthorizedHere:
+		remedy = compareWith(accepting)
+	case len(servers) == 1: // it may be a load balancer, and a refused credential discovers no other
+		remedy += cause.UnlessServersDisagree
+	}
+	for i, f := range found {
+		if refusing[f.Of] && f.Check == strings.TrimPrefix(s.probePath(), "/") {
+			found[i].Do = remedy
 		}
 	}
 	return found
+}
+
+// acceptsCredential also considers the read of the cluster's UID, because a gateway may respond to the probe itself.
+func (s *server) acceptsCredential() bool {
+	return s.health != nil && s.health.Kind == health.Pass && s.url.Scheme == "https" && !s.noUID.Unauthenticated
 }
 
 func (s *clusterState) probePath() string { return cmp.Or(s.config.HealthCheck.Path, "/readyz") }

@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,9 +44,11 @@ func TestACredentialThatAnotherServerAcceptsNeedsNoRenewal(t *testing.T) {
 		}
 		cluster := served(own, nil)
 		cluster.Servers = []string{other.URL}
-		f := first(t, examine(t, cluster), "readyz")
-		if f.Verdict != Failed || strings.Contains(f.Do, "renew") != renew || strings.Contains(f.Do, own.Addr) == renew {
-			t.Errorf("%d of 2 servers refuse it: %+v", refusing, f)
+		found := examine(t, cluster)
+		f := first(t, found, "readyz")
+		advisesRenewal := slices.ContainsFunc(found, func(f Finding) bool { return strings.Contains(f.Do, "renew") })
+		if f.Verdict != Failed || advisesRenewal != renew || strings.Contains(f.Do, own.Addr) == renew {
+			t.Errorf("%d of 2 servers refuse it: %+v", refusing, found)
 		}
 	}
 }

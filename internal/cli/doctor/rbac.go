@@ -38,7 +38,7 @@ func (o *credentialSet) checkPermissions(
 			do = cause.FailsRequests.Remedy(cause.Reader{})
 		}
 		if errors.Is(err, whoami.ErrRefused) && len(r.responsive)+len(r.further) == 1 {
-			do += unlessServersDisagree
+			do += cause.UnlessServersDisagree
 		}
 		if errors.Is(err, errAnonymous) {
 			do = "use https, and a kind of credential that reaches the API server: a gateway that ends TLS drops client certificates"

@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -67,11 +68,10 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 		return
 	}
 	if err := d.connect(ctx, f, dialed); err != nil {
-		why := cause.OfError(err)
 		if via != nil {
-			why = cause.EgressProxy
+			err = &neterr.ProxyError{Address: dialed, Err: err}
 		}
-		d.report(f, s, target, "tcp", why, "%v", err)
+		d.report(f, s, target, "tcp", cause.OfError(err), "%v", err)
 		direct := via == nil && !s.viaHosts
 		fromKubeconfig := !target.discovered && target.address == "" && d.options.Fallback == ""
 		onlyKnown := len(s.config.Servers) == 0 && len(s.cached.Listed) == 0
@@ -87,7 +87,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 	path := s.probePath()
 	a, err := s.requestAt(ctx, target, nil, http.MethodGet, path, nil)
 	if err != nil {
-		d.reportRequestError(f, s, target, err)
+		d.reportRequestError(ctx, f, s, target, err)
 		return
 	}
 	if a.wantsTLS() {
@@ -201,7 +201,7 @@ func (d *doctor) connect(ctx context.Context, f *findings, address string) error
 }
 
 // reportRequestError explains a request that failed although a TCP connection could be opened.
-func (d *doctor) reportRequestError(f *findings, s *clusterState, target *server, err error) {
+func (d *doctor) reportRequestError(ctx context.Context, f *findings, s *clusterState, target *server, err error) {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
@@ -220,6 +220,10 @@ func (d *doctor) reportRequestError(f *findings, s *clusterState, target *server
 	case cause.Protocol:
 		d.report(f, s, target, "tls", why, "%s: %v", target.id, err)
 	case cause.Timeout:
+		if problem := s.hostProblem(ctx, target); !problem.Cause().Serves() {
+			d.report(f, s, target, "readyz", problem.Cause(), "the host responds, but its cluster does not: %s", problem.Describe())
+			return
+		}
 		d.report(f, s, target, "readyz", why, "no response: %v (if the network is only slow, raise --timeout)", err)
 	default:
 		d.report(f, s, target, "readyz", why, "no response: %v", err)

@@ -74,6 +74,7 @@ func (c *Cluster) failoverFacts(adjust func(*member, *endpoints.Address)) (f end
 		lookup.Result = endpoints.Failed
 	}
 	complete = lookup.Result != endpoints.Pending
+	advertised, _ := c.hosts.members(c.kubeconfig.Endpoint())
 	var direct, relayed []endpoints.Address
 	for id, m := range c.members.all() {
 		server, _ := route.Split(id)
@@ -89,6 +90,9 @@ func (c *Cluster) failoverFacts(adjust func(*member, *endpoints.Address)) (f end
 			Avoided: m.onStandby(), Responded: m.worked.Load() || m.responded.Load(), Proxied: m.proxy != nil,
 		}
 		adjust(m, &a)
+		if m.isAmong(advertised) {
+			lookup.Advertised = append(lookup.Advertised, server)
+		}
 		if m.relayed() {
 			relayed = append(relayed, a)
 		} else {

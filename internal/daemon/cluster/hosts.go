@@ -79,6 +79,11 @@ func (f *hostDiscovery) members(e *auth.Endpoint) (advertised []hosts.Member, re
 	return f.hostList.Members(), f.hostList.Removed()
 }
 
+// isAmong reports whether one of some hosts has the member's name or address.
+func (m *member) isAmong(advertised []hosts.Member) bool {
+	return slices.ContainsFunc(advertised, func(h hosts.Member) bool { return strings.EqualFold(h.ID, m.name) || h.ID == m.address })
+}
+
 // removedAs returns the member's name or address if that is among the removed hosts, and otherwise "".
 func (m *member) removedAs(removed []string) string {
 	for _, host := range []string{m.name, m.address} {

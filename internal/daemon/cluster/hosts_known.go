@@ -17,6 +17,7 @@ import (
 type KnownHost struct {
 	URL        *url.URL // with the path of the kubeconfig's server
 	ServerName string   // the name that its certificate must have; empty without TLS
+	Advertised bool     // false for a shared name, and for an API server
 }
 
 // KnownHosts returns the servers that kuberelay proxy would start with, for commands that connect without a
@@ -24,13 +25,15 @@ type KnownHost struct {
 // those in the cache directory. Removed hosts are omitted. The result is never empty.
 func KnownHosts(e *auth.Endpoint, seeds []string, directory string) (all []KnownHost) {
 	members, order, _ := membersOf(e, nil, nil, discovery.ServerList{}) // only configured servers can be invalid
+	var advertised []hosts.Member
 	if discovery.VerifiesCerts(e) {
 		cache := discovery.Cache{Directory: directory, Log: zap.NewNop()}
 		hostList := hosts.NewService(seeds, cache.LoadHosts(e.Origin))
-		order = dropHosts(members, addHosts(members, order, e, hostList.Members()), hostList.Removed())
+		advertised = hostList.Members()
+		order = dropHosts(members, addHosts(members, order, e, advertised), hostList.Removed())
 	}
 	for _, id := range order {
-		h := KnownHost{URL: members[id].url}
+		h := KnownHost{URL: members[id].url, Advertised: members[id].isAmong(advertised)}
 		if tls := members[id].tls; tls != nil {
 			h.ServerName = tls.ServerName
 		}

@@ -10,7 +10,7 @@ import (
 const restartWindow = 30 * time.Second
 
 // outage tracks how long the cluster has been unreachable. An outage begins with a failed connection to any
-// server, and ends with the next response from any server.
+// server, and ends with the next response from one that accepts the credential, and belongs to the cluster.
 type outage struct {
 	began atomic.Pointer[time.Time] // nil if there is none
 }

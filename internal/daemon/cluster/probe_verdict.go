@@ -27,10 +27,9 @@ type responseFacts struct {
 	viaHosts  bool                    // the cluster's upstreams are kuberelay hosts
 	needsName bool                    // it is an advertised host, and the kubeconfig has no CA
 
-	onlyConnectingFails bool   // see [onlyConnectingFails]
-	kubeconfigChanged   bool   // during the probe
-	egressProxy         string // the host of the member's egress proxy, if it has one
-	ipv6                bool   // the member is an IPv6 address
+	onlyConnectingFails bool // see [onlyConnectingFails]
+	kubeconfigChanged   bool // during the probe
+	ipv6                bool // the member is an IPv6 address
 }
 
 // identityFacts are known when the cluster identity check that goes with a probe has ended.
@@ -101,10 +100,6 @@ func (f responseFacts) result() health.Result {
 		r.Kind = health.Local // this says nothing about the server
 	case r.Kind == health.Credential && f.kubeconfigChanged: // the refused client certificate has been replaced
 		return inconclusive(r, errKubeconfigChanged)
-	case r.Kind == health.ConnectTimeout && f.egressProxy != "":
-		return failure(r, r.Kind, cause.EgressProxy, errors.New("no connection through the egress proxy in time"))
-	case f.egressProxy != "" && (r.Kind == health.Refused || r.Kind == health.Unreachable):
-		return failure(r, r.Kind, cause.EgressProxy, fmt.Errorf("egress proxy %s: %w", f.egressProxy, r.Err))
 	case r.Kind == health.Local && f.ipv6 && neterr.Of(r.Err) == neterr.NoLocalAddress:
 		return failure(r, health.Unreachable, cause.NoRoute, errors.New("this host has no IPv6 address"))
 	}
@@ -147,7 +142,11 @@ func (f responseFacts) ofHost(r health.Result) health.Result {
 	case r.Revoked:
 		r.Err = errors.New(hosts.RevokedMessage)
 	case f.viaHosts && r.Kind == health.Credential && r.Code != 0:
+		refusal, hasReason := errors.AsType[hosts.RefusalError](r.Err)
 		r.Err = errHostRefuses
+		if hasReason {
+			r.Err = fmt.Errorf("%w: %w", errHostRefuses, refusal)
+		}
 	case f.needsName && r.Kind == health.Certificate && errors.As(r.Err, new(x509.HostnameError)):
 		r.Err = fmt.Errorf("without certificate-authority in the kubeconfig, "+
 			"a learned host must also have the name of the kubeconfig's server: %w", r.Err)

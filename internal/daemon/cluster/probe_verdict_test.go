@@ -41,9 +41,6 @@ func TestAProbeEndsInOneVerdict(t *testing.T) {
 	}{
 		"a pass":        {probeFacts{response: of(passes)}, health.Pass, cause.None, "passes"},
 		"a closed port": {probeFacts{response: of(refused)}, health.Refused, cause.ClosedPort, "refused"},
-		"that of an egress proxy": {
-			probeFacts{response: responseFacts{raw: refused, egressProxy: "squid:3128"}}, health.Refused, cause.EgressProxy, "squid:3128",
-		},
 		"only new connections fail": {
 			probeFacts{response: responseFacts{raw: refused, onlyConnectingFails: true}}, health.Local, cause.ClosedPort, "",
 		},

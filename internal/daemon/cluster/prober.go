@@ -71,9 +71,6 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 func (p *prober) request(ctx context.Context, m *member, t health.Target, path string, fresh bool, began time.Time) responseFacts {
 	c := p.cluster
 	f := responseFacts{path: path, ipv6: strings.HasPrefix(t.ID, "[")}
-	if m.proxy != nil {
-		f.egressProxy = m.proxy.Host
-	}
 	stop := c.router.probeRoute(ctx, t.ID, m)
 	if failure, omits := m.record.OmitsCredential(); omits {
 		f.omitted = failure

@@ -109,14 +109,26 @@ func (c *Cluster) remedy(why cause.Cause) string {
 	return why.Remedy(cause.Reader{Operator: !c.personal, ViaHosts: c.viaHosts()})
 }
 
-// outageRemedy returns a suffix for an error that lists unusable servers. It is empty under kuberelay serve, whose
-// clients cannot act on it.
-func (c *Cluster) outageRemedy(servers []health.Status) string {
-	var causes []cause.Cause
+// remedyForLog is like remedy, but for the moment of a transition, when the other servers may not have been probed
+// with a refused credential yet.
+func (c *Cluster) remedyForLog(why cause.Cause) string {
+	if why.Among(causesOf(c.activeServers())) == cause.UnauthorizedHere && !c.viaHosts() {
+		return c.remedy(why) + cause.UnlessServersDisagree
+	}
+	return c.remedy(why)
+}
+
+func causesOf(servers []health.Status) (causes []cause.Cause) {
 	for _, s := range servers {
 		causes = append(causes, s.Diagnosis)
 	}
-	why := cause.Main(causes)
+	return causes
+}
+
+// outageRemedy returns a suffix for an error that lists unusable servers. It is empty under kuberelay serve, whose
+// clients cannot act on it.
+func (c *Cluster) outageRemedy(servers []health.Status) string {
+	why := cause.Main(causesOf(servers))
 	if !c.personal || why.Serves() || why == cause.Unprobed {
 		return ""
 	}

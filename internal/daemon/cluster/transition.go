@@ -214,7 +214,7 @@ func (c *Cluster) logTransition(t health.Transition, first bool, m *member) {
 		fields = append(fields, zap.String("cause", string(t.Diagnosis)))
 	}
 	if level == zap.WarnLevel {
-		fields = append(fields, zap.String("remedy", c.remedy(t.Diagnosis)))
+		fields = append(fields, zap.String("remedy", c.remedyForLog(t.Diagnosis)))
 	}
 	c.log.Log(level, c.upstreamNoun()+" is "+t.To.String(), fields...)
 }
@@ -249,7 +249,9 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		return
 	}
 	if r.Code != 0 {
-		c.outage.end()
+		if r.Kind == health.Pass || r.Kind == health.NotReady { // any other server that responds cannot take over
+			c.outage.end()
+		}
 		c.names.Last.NoteResponse()
 	} else if r.Unconnected {
 		c.outage.begin()

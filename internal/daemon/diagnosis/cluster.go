@@ -49,7 +49,7 @@ func (r *report) lossRemedy(c admin.ClusterStatus) string {
 	for _, u := range c.Upstreams {
 		switch why := causeOf(u); {
 		case !why.Serves():
-			causes = append(causes, upstreamCauseIn(c, u))
+			causes = append(causes, why.Among(causesOf(c)))
 		case breakerIsOpen(u):
 			causes = append(causes, cause.FailsRequests)
 		}
@@ -57,25 +57,26 @@ func (r *report) lossRemedy(c admin.ClusterStatus) string {
 	return r.remedy(cause.OfLoss(causes), c)
 }
 
-// upstreamCauseIn blames an upstream that refuses a credential which another one accepts.
-func upstreamCauseIn(c admin.ClusterStatus, u admin.UpstreamStatus) cause.Cause {
-	if causeOf(u) == cause.Unauthorized && hasState(c, "READY") {
-		return cause.UnauthorizedHere
+func causesOf(c admin.ClusterStatus) (causes []cause.Cause) {
+	for _, u := range c.Upstreams {
+		causes = append(causes, causeOf(u))
 	}
-	return causeOf(u)
+	return causes
+}
+
+// mainCause returns the cause that best explains why no upstream of a cluster serves.
+func mainCause(c admin.ClusterStatus) cause.Cause {
+	return cmp.Or(cause.Main(causesOf(c)), unrecognized)
 }
 
 // outageRemedy is the remedy for a cluster in which no upstream serves.
 func (r *report) outageRemedy(c admin.ClusterStatus) string {
-	var causes []cause.Cause
-	for _, u := range c.Upstreams {
-		causes = append(causes, causeOf(u))
-	}
-	main := cmp.Or(cause.Main(causes), unrecognized)
+	main := mainCause(c)
 	remedy := r.remedy(main, c)
-	silent := slices.IndexFunc(causes, func(why cause.Cause) bool { return why.Unanswered() && why != cause.Private })
+	silent := slices.IndexFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return causeOf(u).Unanswered() && causeOf(u) != cause.Private })
 	if silent >= 0 && !main.Unanswered() {
-		remedy += "; for " + c.Upstreams[silent].ID + ": " + r.remedy(causes[silent], c)
+		u := c.Upstreams[silent]
+		remedy += "; for " + u.ID + ": " + r.remedy(causeOf(u), c)
 	}
 	return remedy
 }
@@ -107,7 +108,7 @@ func hasState(c admin.ClusterStatus, state string) bool {
 
 // upstream adds the problem of an upstream, if it has one.
 func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
-	why := upstreamCauseIn(c, u)
+	why := causeOf(u).Among(causesOf(c))
 	var facts []string
 	severity := Notice
 	remedy := r.remedy(cause.FailsRequests, c)

@@ -66,10 +66,15 @@ func Problems(s admin.Status, now time.Time) []Problem {
 	return r.found
 }
 
-// WithProblems returns s with its fields Problems and Summary set.
+// WithProblems returns s with its fields Problems and Summary set, and with the outages that its upstreams show.
 func WithProblems(s admin.Status, now time.Time) admin.Status {
 	problems := Problems(s, now)
-	s.Summary = summary(withCauses(s), problems)
+	complete := withCauses(s)
+	s.Summary = summary(complete, problems)
+	s.Clusters = slices.Clone(s.Clusters)
+	for i := range s.Clusters {
+		s.Clusters[i].Outage = complete.Clusters[i].Outage
+	}
 	s.Problems = []admin.Problem{}
 	for _, p := range problems {
 		s.Problems = append(s.Problems, p.Problem)

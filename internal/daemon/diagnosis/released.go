@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,9 @@ const unrecognized = "unrecognized"
 func withCauses(s admin.Status) admin.Status {
 	s.Clusters = slices.Clone(s.Clusters)
 	for i := range s.Clusters {
-		s.Clusters[i] = clusterWithCauses(s.Clusters[i])
+		c := clusterWithCauses(s.Clusters[i])
+		c.Outage = cmp.Or(c.Outage, Outage(c, nil, Clients{})) // up to v0.14.0
+		s.Clusters[i] = c
 	}
 	s.Credentials = slices.Clone(s.Credentials)
 	for i, c := range s.Credentials {

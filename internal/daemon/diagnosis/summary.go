@@ -20,20 +20,27 @@ func summary(s admin.Status, problems []Problem) string {
 	if text := outages(s.Clusters); text != "" {
 		return text
 	}
-	failsRequests := func(p Problem) bool { return p.Severity == Error && !p.stillServes }
-	if slices.ContainsFunc(problems, failsRequests) {
+	mayFailRequests := func(p Problem) bool { return p.Severity == Error && !p.stillServes }
+	if slices.ContainsFunc(problems, mayFailRequests) {
 		return ""
 	}
 	return served(s.Clusters) + unserved(s.Credentials)
 }
 
-// outages names the clusters that are not ready. It returns "" if there are none.
+// outages names the clusters that have an outage, with the reasons. It returns "" if there are none.
 func outages(clusters []admin.ClusterStatus) string {
 	var all []string
 	for _, c := range clusters {
-		if !c.Ready {
-			all = append(all, "cluster "+c.Name+": "+c.Reason)
+		switch {
+		case !c.Ready:
+			all = append(all, "cluster "+c.Name+": "+c.Outage)
+		case c.Outage != "":
+			all = append(all, "requests for cluster "+c.Name+" are failing: "+c.Outage)
 		}
+	}
+	sameReason := !slices.ContainsFunc(clusters, func(c admin.ClusterStatus) bool { return c.Outage != clusters[0].Outage })
+	if len(all) > 1 && sameReason {
+		return fmt.Sprintf("requests for all %d clusters are failing: %s", len(all), clusters[0].Outage)
 	}
 	if more := len(all) - namedInSummary; more > 0 {
 		all = append(all[:namedInSummary], "and "+message.Count(more, "other cluster"))

@@ -30,7 +30,12 @@ func TestTheSummary(t *testing.T) {
 	lost.FailoverLost = new(true)
 	probedAnonymously := admin.UpstreamStatus{State: "MISCONFIGURED", Cause: string(cause.ProbedAnonymously)}
 
+	outage := admin.ClusterStatus{Name: "staging", Ready: true, Outage: "no disk"}
+
 	for want, s := range map[string]admin.Status{
+		"requests for cluster staging are failing: no disk": status(two, outage),
+		"requests for all 2 clusters are failing: no disk":  status(outage, outage),
+
 		"2 of 2 API servers ready, the cluster is served, with failover": status(
 			cluster(true, upstreams{{State: "READY", Alias: true}, ready, ready})),
 		"1 of 1 API server ready, the cluster is served, without failover": status(

@@ -33,6 +33,7 @@ func (l *Listener) onNetwork() bool {
 type listenerSet struct {
 	exists       bool
 	needsNoGrant bool              // one of them is not shared
+	passes       bool              // one of them leaves the credential to its clients
 	methods      []identify.Method // that any of them accepts
 	expired      error             // names those whose certificate has expired
 }
@@ -40,6 +41,7 @@ type listenerSet struct {
 func (s listenerSet) union(other listenerSet) listenerSet {
 	s.exists = s.exists || other.exists
 	s.needsNoGrant = s.needsNoGrant || other.needsNoGrant
+	s.passes = s.passes || other.passes
 	if other.expired != nil {
 		s.expired = errors.Join(s.expired, other.expired)
 	}
@@ -83,7 +85,7 @@ func (x *listenerIndex) preferred(cluster string) listenerSet {
 
 // AddListener adds the state of a listener. [Host.Now] must be set.
 func (h *Host) AddListener(l *Listener) {
-	set := listenerSet{exists: true, needsNoGrant: l.Config.Mode != config.Shared, methods: l.Config.Identify}
+	set := listenerSet{exists: true, needsNoGrant: l.Config.Mode != config.Shared, passes: l.Config.Mode.Passes(), methods: l.Config.Identify}
 	if h.expired(l.Expires) {
 		set.expired = fmt.Errorf("the certificate of listener %s has expired", l.Config.Name)
 	}

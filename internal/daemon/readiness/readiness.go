@@ -40,6 +40,17 @@ func (h *Host) Err(cluster string) error {
 	return errors.Join(h.listenersErr(cluster), errors.Join(h.Grants(cluster).causes...))
 }
 
+// AllUseKubeconfig reports whether a cluster has no client whose requests get another credential than that of its
+// kubeconfig.
+func (h *Host) AllUseKubeconfig(cluster string) bool {
+	for _, g := range h.GrantIndex[cluster] {
+		if !g.grant.KubeconfigUser {
+			return false
+		}
+	}
+	return !h.allListeners.serving(cluster).passes
+}
+
 // Grants says on which grants a host's readiness for a cluster depends. It is zero if the cluster has no clients, or
 // has a listener whose clients need no grant.
 type Grants struct {

@@ -97,6 +97,7 @@ var proxyDialCancelGuard = guard.At("proxy dial end")
 
 // dialContext is a DialFunc.
 func (p *connectProxy) dialContext(ctx context.Context, network, addr string) (net.Conn, error) {
+	neterr.TraceProxy(ctx, p.addr)
 	raw, err := p.dial(ctx, network, p.addr)
 	if err != nil {
 		return nil, &neterr.ProxyError{Address: p.addr, Err: err}
@@ -157,15 +158,16 @@ func socksDial(u *url.URL, dial DialFunc) DialFunc {
 		auth = &proxy.Auth{User: u.User.Username(), Password: password}
 	}
 	return func(ctx context.Context, network, target string) (net.Conn, error) {
+		neterr.TraceProxy(ctx, addr)
 		forward := &forwardDialer{dial: dial}
 		d, err := proxy.SOCKS5(network, addr, auth, forward)
 		if err != nil {
-			return nil, fmt.Errorf("SOCKS proxy %s: %w", addr, err)
+			return nil, &neterr.ProxyError{Address: addr, Err: err}
 		}
 		// The negotiation leaves nothing unread, so the plain connection is returned: unlike SOCKS5's wrapper
 		// it supports non-blocking reads.
 		if _, err := d.(proxy.ContextDialer).DialContext(ctx, network, target); err != nil {
-			return nil, fmt.Errorf("SOCKS proxy %s: %w", addr, ended(ctx, err))
+			return nil, &neterr.ProxyError{Address: addr, Err: ended(ctx, err)}
 		}
 		return forward.conn, nil
 	}

@@ -40,7 +40,7 @@ func (a Address) wrongName() bool { return a.Cause == cause.CertificateName }
 // Failover has the facts that decide whether a cluster gets failover. The daemon and doctor get it from [Gather].
 type Failover struct {
 	Discovery Discovery
-	Listed    []string // the addresses that the cluster lists, or has listed and not replaced
+	Listed    []string // the addresses that the cluster lists, or has listed and not replaced; or those that the hosts advertise
 	Addresses []Address
 	// Flags makes the remedies name flags of kuberelay proxy instead of configuration fields.
 	Flags bool
@@ -71,18 +71,17 @@ func (f Failover) Verdict() Verdict {
 	v := Verdict{Lost: usable < total}
 	working := f.count(Address.works)
 	named := f.count(func(a Address) bool { return a.works() && !a.Discovered })
-	// An address that is not listed is a load balancer, or a second way to a listed server.
-	servers := f.count(func(a Address) bool { return a.works() && f.lists(a) })
+	servers := f.workingListed()
 	noun := hosts.UpstreamNoun(f.Discovery == Hosts)
 	switch {
 	case working == 0:
-	case working > 1 && f.Discovery == Hosts:
+	case servers > 1:
+		v.Line = fmt.Sprintf("failover between %d %ss", servers, noun)
+		v.Available = true
+	case working > 1 && f.Discovery == Hosts && !f.onlyOneIsLeft():
 		v.Line = fmt.Sprintf("failover between %d kuberelay hosts", working)
 		v.Available = true
-	case servers > 1:
-		v.Line = fmt.Sprintf("failover between %d API servers", servers)
-		v.Available = true
-	case named > 1:
+	case named > 1 && !f.onlyOneIsLeft():
 		v.Line = fmt.Sprintf("failover between %d addresses", working)
 		v.Available = true
 	case f.onlyProxyPrevents():
@@ -112,16 +111,37 @@ func (f Failover) ArePrivate() bool {
 // IsAlias reports whether an address is a load balancer in front of listed servers that kuberelay also reaches
 // directly, or a second address of one of them.
 func (f Failover) IsAlias(a Address) bool {
-	reachesListed := f.count(func(other Address) bool { return f.lists(other) && f.expects(other) }) > 0
-	return reachesListed && !f.lists(a)
+	reached := func(other Address) bool {
+		if f.Discovery == Hosts { // a firewall may let this machine reach only their shared name
+			return other.works() || other.Responded
+		}
+		return f.expects(other)
+	}
+	return !f.lists(a) && f.count(func(other Address) bool { return f.lists(other) && reached(other) }) > 0
+}
+
+// workingListed counts the listed servers that work. An address that is not listed is a load balancer, or a second way
+// to a listed server.
+func (f Failover) workingListed() int {
+	return f.count(func(a Address) bool { return a.works() && f.lists(a) })
+}
+
+// onlyOneIsLeft reports whether all working addresses lead to one listed server. That is not known while the other
+// API servers have never responded at their listed addresses, because the operator may have named their public ones.
+func (f Failover) onlyOneIsLeft() bool {
+	lost := f.count(func(a Address) bool { return f.lists(a) && !a.works() && (a.Responded || !a.Discovered) })
+	return f.workingListed() == 1 && (lost > 0 || f.Discovery == Hosts)
 }
 
 // Cause returns the cause whose remedy applies if no address works, or a server is lost.
 func (f Failover) Cause() cause.Cause {
-	var causes []cause.Cause
+	var all, causes []cause.Cause
+	for _, a := range f.Addresses {
+		all = append(all, a.Cause)
+	}
 	for _, a := range f.Addresses {
 		if !a.works() && f.expects(a) {
-			causes = append(causes, a.Cause)
+			causes = append(causes, a.Cause.Among(all))
 		}
 	}
 	if main := cause.Main(causes); f.count(Address.works) == 0 && !main.Serves() {
@@ -139,12 +159,13 @@ func (f Failover) expects(a Address) bool {
 }
 
 // redundancy returns how many servers are usable, and how many should be. Of API servers, it counts the listed
-// ones, or the named ones if those are more.
+// ones, or the named ones if those are more and may be further servers.
 func (f Failover) redundancy() (usable, total int) {
 	if f.Discovery == Hosts {
-		return f.count(Address.works), len(f.Addresses)
+		return f.count(func(a Address) bool { return a.works() && !f.IsAlias(a) }), len(f.Addresses) - f.count(f.IsAlias)
 	}
-	named := func(a Address) bool { return !a.Discovered }
+	onlyOne := f.onlyOneIsLeft()
+	named := func(a Address) bool { return !a.Discovered && !onlyOne }
 	for _, counts := range []func(Address) bool{f.lists, named} {
 		if n := f.count(func(a Address) bool { return counts(a) && f.expects(a) }); n > total {
 			usable = f.count(func(a Address) bool { return counts(a) && a.works() })

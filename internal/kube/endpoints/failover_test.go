@@ -39,6 +39,17 @@ func TestTheVerdictOnFailover(t *testing.T) {
 		"a dead server beside a named one": {
 			Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, {ID: "a"}, with(b, cause.ClosedPort)}}, "failover between 2 addresses", true,
 		},
+		"the last of two named servers behind a load balancer": {
+			Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, {ID: "a"}, {ID: "b", Cause: cause.ClosedPort}}}, "1 of 2 API servers", true,
+		},
+		"two hosts and their shared name": {Failover{Discovery: Hosts, Listed: nodes, Addresses: addresses{own, a, b}}, "failover between 2 kuberelay hosts", false},
+		"the last host behind it": {
+			Failover{Discovery: Hosts, Listed: nodes, Addresses: addresses{own, a, with(b, cause.ClosedPort)}}, "1 of 2 kuberelay hosts", true,
+		},
+		"the only host behind it": {Failover{Discovery: Hosts, Listed: nodes[:1], Addresses: addresses{own, a}}, "no other kuberelay host", false},
+		"only the shared name is reachable": {
+			Failover{Discovery: Hosts, Listed: nodes, Addresses: addresses{own, with(a, cause.NoRoute), with(b, cause.NoRoute)}}, "1 of 3 kuberelay hosts", true,
+		},
 		"a dead second node": {
 			Failover{Discovery: Listed, Listed: nodes, PrimaryListed: true, Addresses: addresses{{ID: "a"}, with(b, cause.ClosedPort)}},
 			"1 of 2 API servers", true,

@@ -14,6 +14,8 @@ type Lookup struct {
 	PrimaryListed    bool // as in [Failover]
 	// ViaHosts is true if the kubeconfig, or a response, shows that the upstreams are kuberelay hosts.
 	ViaHosts bool
+	// Advertised are the addresses of the upstreams that are in the list of kuberelay hosts. A shared name is not.
+	Advertised []string
 }
 
 // Gather combines what discovery and probes have found. routes has an entry for each direct route to a server, followed
@@ -22,6 +24,9 @@ func Gather(l Lookup, routes []Address, flags bool) Failover {
 	f := Failover{Discovery: l.Result, Listed: slices.Concat(l.Listed, l.Unlisted), PrimaryListed: l.PrimaryListed, Flags: flags}
 	if l.ViaHosts {
 		f.Discovery = Hosts
+	}
+	if f.Discovery == Hosts {
+		f.Listed = l.Advertised
 	}
 	for _, route := range routes {
 		route.Responded = route.Responded || slices.Contains(l.Unlisted, route.ID)

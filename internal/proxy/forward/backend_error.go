@@ -49,9 +49,11 @@ func (r *Request) mayBeRestart(resp *http.Response) bool {
 // mayBeAggregatedDiscovery reports whether an aggregated API may have responded to a request for the discovery or
 // OpenAPI document of its group. An API server that shuts down responds before it chooses a flow schema.
 func (r *Request) mayBeAggregatedDiscovery(resp *http.Response) bool {
-	if r.Target.IsResource || firstValue(resp.Header, flowSchemaHeader) == "" {
-		return false
-	}
+	return !r.Target.IsResource && firstValue(resp.Header, flowSchemaHeader) != "" && r.mayBeAggregatedPath()
+}
+
+// mayBeAggregatedPath is like [Request.MayBeAggregated], but also for the discovery and OpenAPI documents of a group.
+func (r *Request) mayBeAggregatedPath() bool {
 	_, rest, _ := strings.Cut(r.Path, "/apis/")
 	group, rest, _ := strings.Cut(rest, "/")
 	version, _, _ := strings.Cut(rest, "/")

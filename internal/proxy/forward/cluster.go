@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/fairshare"
@@ -204,17 +206,20 @@ func (c *Cluster) probe(ctx context.Context, upstream string) (alive, starting b
 	return c.Hooks.Examine(ctx, upstream)
 }
 
-// outlook calls [Hooks.Outlook]. While an upstream is eligible, the health states do not explain the
-// failure, so why is empty and the request may wait.
-func (c *Cluster) outlook() (why string, wait, retry bool) {
+// outlook calls [Hooks.Outlook] for a request whose last attempt has failed with lastErr, which may be nil. While an
+// upstream is eligible, the request may wait, and the health states explain its failure only if that upstream was declined.
+func (c *Cluster) outlook(lastErr error) (why string, wait, retry bool) {
 	if c.Hooks.Outlook == nil {
 		return "", true, true
 	}
 	why, wait, retry = c.Hooks.Outlook()
-	if c.Pool.Eligible() > 0 {
-		return "", true, retry
+	if c.Pool.Eligible() == 0 {
+		return why, wait, retry
 	}
-	return why, wait, retry
+	if !errors.As(lastErr, new(httpclient.DeclinedError)) {
+		why = ""
+	}
+	return why, true, retry
 }
 
 func (c *Cluster) retried(reason string) {

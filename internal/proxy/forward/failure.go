@@ -89,7 +89,7 @@ func (x *exchange) noUpstreamFailure() *Failure {
 // After Retry-After, kubectl retries ten times before it prints anything. That is long enough for a
 // single server to restart. In any other outage it only delays the error, so the header is omitted.
 func (c *Cluster) unavailable(cause error) *Failure {
-	states, _, retry := c.outlook()
+	states, _, retry := c.outlook(cause)
 	a := c.noUpstream(unavailableMessage(cause, states))
 	if !retry || neterr.IsTimeout(cause) || neterr.IsCertificate(cause) || errors.As(cause, new(*net.DNSError)) {
 		a.RetryAfter = 0

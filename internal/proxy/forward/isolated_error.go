@@ -25,15 +25,19 @@ func (x *exchange) hasIsolatedError() bool {
 		return false
 	}
 	e := x.attempt.readServerError()
-	unreachable := strings.Contains(x.Path, "/apis/") && strings.HasPrefix(e.Message, unreachableService)
-	return unreachable || x.failsEverywhere(e)
+	if x.isInvalidApply(e) {
+		return true
+	}
+	// For the API server's own groups, these errors are those of a gateway that is built on the same library.
+	return x.mayBeAggregatedPath() && (strings.HasPrefix(e.Message, unreachableService) || fromAggregator(resp))
 }
 
 // failsEverywhere reports whether the current attempt's error is that of an invalid apply, or of an unavailable
 // APIService, whose condition all servers share.
 func (x *exchange) failsEverywhere(e steering.ServerError) bool {
-	if x.HTTP.Method == http.MethodPatch && strings.HasPrefix(e.Message, invalidApply) {
-		return true
-	}
-	return strings.Contains(x.Path, "/apis/") && fromAggregator(x.attempt.resp)
+	return x.isInvalidApply(e) || strings.Contains(x.Path, "/apis/") && fromAggregator(x.attempt.resp)
+}
+
+func (x *exchange) isInvalidApply(e steering.ServerError) bool {
+	return x.HTTP.Method == http.MethodPatch && strings.HasPrefix(e.Message, invalidApply)
 }

@@ -73,7 +73,7 @@ func (s *retryState) hold() choice {
 	if f := s.Cluster.Hooks.NoUpstream; f != nil {
 		f()
 	}
-	_, wait, _ := s.Cluster.outlook()
+	_, wait, _ := s.Cluster.outlook(nil)
 	worthWaiting := wait || s.followsLostWrite()
 	if !worthWaiting || s.downstreamAttempt().Others {
 		return choice{}

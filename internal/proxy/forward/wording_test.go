@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestAHostsLostWriteKeepsItsReleasedForm(t *testing.T) {
@@ -66,6 +67,16 @@ func TestAnOutageNamesItsCauseOnce(t *testing.T) {
 		failed := &httpclient.Error{Addr: target.ID, Phase: httpclient.PhaseDial, Err: cause}
 		if got := unavailableMessage(failed, states); got != states {
 			t.Errorf("got %q, want only %q", got, states)
+		}
+	}
+}
+
+func TestOnlyADeclinedDialIsExplainedByAllUpstreams(t *testing.T) {
+	c := &Cluster{Pool: poolOf(&upstream.Upstream{ID: "b"})}
+	c.Hooks.Outlook = func() (string, bool, bool) { return "a is DOWN", true, true }
+	for err, want := range map[error]string{httpclient.DeclinedError{Err: io.EOF}: "a is DOWN", io.EOF: ""} {
+		if got, _, _ := c.outlook(err); got != want {
+			t.Errorf("after %T: got %q, want %q", err, got, want)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func Unmarshal(data []byte, into any) error {
 		return nil
 	}
 	if err != nil {
-		return err
+		return syntaxProblem(data, err)
 	}
 	// Package yaml allows fewer aliases than Decode, but follows only those in the fields that it reads.
 	if root, problem := expand(document.Content[0]); problem == nil {

@@ -33,7 +33,7 @@ func TestAnUpgradeLosesNoAlert(t *testing.T) {
 		t.Skip("builds another release: set KUBERELAY_E2E_LONG=1")
 	}
 	current := currentProgram(t)
-	source := buildRelease(t, "v0.13.0")
+	source := buildRelease(t, "v0.14.0")
 	oldRules := filepath.Join(source, rulesFile)
 	for _, s := range situations() {
 		for _, l := range s.layouts {
@@ -46,8 +46,10 @@ func TestAnUpgradeLosesNoAlert(t *testing.T) {
 				old.awaitTools(old.program, s, old.status)
 				patiently.UntilNil(t, "the same alerts", func() error {
 					before, after := old.scrape(), upgraded.scrape()
-					// Its false alarm for certificates that last a day, as these do, is no outage.
-					want := slices.DeleteFunc(old.firing(oldRules, before), func(alert string) bool { return alert == "KuberelayCertificateExpiresSoon" })
+					want := old.firing(oldRules, before)
+					if contradicts(want) { // the outage itself must still be reported
+						want = slices.DeleteFunc(want, func(alert string) bool { return alert == lostAlert })
+					}
 					if len(want) == 0 {
 						return errors.New("the last release has no alert")
 					}
@@ -71,12 +73,17 @@ func (w *world) awaitAlerts(s situation) {
 	w.t.Helper()
 	patiently.UntilNil(w.t, "true alerts", func() error {
 		got := w.firing(currentRules(w.t), w.scrape())
-		if s.healthy && len(got) > 0 || !s.served && len(got) == 0 || s.served && slices.Contains(got, lostAlert) != s.lost {
+		if contradicts(got) || s.healthy && len(got) > 0 || !s.served && len(got) == 0 || s.served && slices.Contains(got, lostAlert) != s.lost {
 			return fmt.Errorf("the alerts are %v", got)
 		}
 		w.t.Logf("alerts: %v", got)
 		return nil
 	})
+}
+
+// contradicts reports whether one alert says that no host serves the cluster, and another that one server does.
+func contradicts(alerts []string) bool {
+	return slices.Contains(alerts, "KuberelayClusterUnavailable") && slices.Contains(alerts, lostAlert)
 }
 
 // series is an input of promtool.

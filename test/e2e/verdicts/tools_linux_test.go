@@ -30,24 +30,33 @@ func (w *world) status(program string) (verdict, error) {
 	}, nil
 }
 
-// headline reads what the page shows first. The suite test/page checks that a browser draws this field.
+// headline reads what the page shows first, and whether it ticks the cluster. The suite test/page checks that a browser
+// draws these fields.
 func (w *world) headline(string) (verdict, error) {
 	resp, err := http.Get("http://" + w.front.admin + "/api/v1/status")
 	if err != nil {
 		return verdict{}, err
 	}
 	defer resp.Body.Close()
-	var status struct{ Summary string }
-	err = json.NewDecoder(resp.Body).Decode(&status)
+	var status struct {
+		Summary  string
+		Clusters []struct{ Outage string }
+	}
+	if err := json.NewDecoder(resp.Body).Decode(&status); err != nil {
+		return verdict{}, err
+	}
 	text := status.Summary
 	served := strings.Contains(text, "the cluster is served")
+	if outage := status.Clusters[0].Outage; served != (outage == "") || !strings.Contains(text, outage) {
+		return verdict{}, fmt.Errorf("the headline is %q, and the cluster's outage %q", text, outage)
+	}
 	if served && !strings.HasSuffix(text, " failover") {
 		return verdict{}, fmt.Errorf("the headline says nothing about failover: %s", text)
 	}
 	return verdict{
 		served: served, failover: strings.HasSuffix(text, "with failover"), lost: strings.HasSuffix(text, "lost failover"),
 		output: "the headline: " + text,
-	}, err
+	}, nil
 }
 
 // doctor reads the findings. It has a line about failover only if some upstream is usable, and clients are then

@@ -1,0 +1,68 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// Clients is what only the daemon knows about a cluster's clients. The zero value shows no outage.
+type Clients struct {
+	// Err is why this host can serve none of them, whatever the state of the upstreams.
+	Err error
+	// ShareKubeconfig is true if all of their requests get the credential of the cluster's kubeconfig.
+	ShareKubeconfig bool
+}
+
+// Outage returns [admin.ClusterStatus.Outage]. No other code decides whether a cluster's requests fail.
+func Outage(c admin.ClusterStatus, credentials []admin.CredentialStatus, clients Clients) string {
+	if !c.Ready {
+		return cmp.Or(c.Reason, "its state is not known")
+	}
+	if clients.Err != nil {
+		lines := strings.Split(clients.Err.Error(), "\n")
+		for i, line := range lines {
+			lines[i] = message.OneLine(strings.TrimPrefix(line, "cluster "+c.Name+": "))
+		}
+		return strings.Join(lines, "; ")
+	}
+	for _, credential := range credentials {
+		if clients.ShareKubeconfig && credential.Cluster == c.Name && failsRequests(credential, c) {
+			problem, _, _ := strings.Cut(credential.Error, "; ")
+			return "the kubeconfig's credential: " + problem
+		}
+	}
+	return unhealthy(c)
+}
+
+// failsRequests reports whether the requests that get a kubeconfig's credential fail.
+func failsRequests(credential admin.CredentialStatus, c admin.ClusterStatus) bool {
+	why := cause.Cause(credential.Cause)
+	if why == cause.KubeconfigExpired { // if a server accepts it, this host's clock is ahead
+		return !hasState(c, "READY")
+	}
+	return why.Severity() == cause.Error
+}
+
+// unhealthy says why no upstream serves, although some get requests. It returns "" if one may serve.
+func unhealthy(c admin.ClusterStatus) string {
+	noun := hosts.UpstreamNoun(c.ViaHosts)
+	if lastResortState(c) != "" {
+		main := mainCause(c)
+		i := slices.IndexFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return causeOf(u) == main })
+		u := c.Upstreams[max(i, 0)]
+		return fmt.Sprintf("no %s is healthy (%s: %s)", noun, u.ID, cmp.Or(u.Reason, u.State))
+	}
+	// A circuit breaker stays half-open until the next request, so it proves nothing without recent failures.
+	works := func(u admin.UpstreamStatus) bool { return mayServe(u) && !breakerIsOpen(u) }
+	if c.Failing && !slices.ContainsFunc(c.Upstreams, works) {
+		return "each " + noun + " that passes its health checks fails requests"
+	}
+	return ""
+}

@@ -35,7 +35,7 @@ func Run(args []string, out, errout *os.File) int {
 			args = args[1:]
 		}
 	}
-	cmd := newCommand(program, s)
+	cmd := newCommand(program, s, args...)
 	cmd.SetArgs(args)
 	ran, err := cmd.ExecuteC()
 	return exitCode(err, report(scrubbedStderr{ran}, err))
@@ -50,15 +50,18 @@ func Command() *cobra.Command {
 // isPlugin reports whether kubectl runs the program as its plugin.
 func isPlugin(program string) bool { return subprocess.Name(program) == pluginName }
 
-// newCommand returns the command for a program name: the plugin is kuberelay proxy.
-func newCommand(program string, s streams) *cobra.Command {
-	cmd := newRoot(s)
+// newCommand returns the command for a program name: the plugin is kuberelay proxy. If args begin with
+// the name of a subcommand, the other subcommands are left out.
+func newCommand(program string, s streams, args ...string) *cobra.Command {
+	var cmd *cobra.Command
 	if isPlugin(program) {
 		cmd = newProxy(s)
 		cmd.Use = strings.Replace(cmd.Use, "proxy", pluginName, 1)
 		cmd.Annotations[cobra.CommandDisplayNameAnnotation] = "kubectl relay"
 		cmd.Version = version()
 		cmd.SetVersionTemplate(versionLine() + "\n")
+	} else {
+		cmd = newRoot(s, args)
 	}
 	cmd.SilenceErrors = true // report prints them
 	cmd.SilenceUsage = true
@@ -71,7 +74,7 @@ func newCommand(program string, s streams) *cobra.Command {
 	return cmd
 }
 
-func newRoot(s streams) *cobra.Command {
+func newRoot(s streams, args []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kuberelay COMMAND",
 		Short: "Highly available proxy for the Kubernetes API",
@@ -92,14 +95,11 @@ hosts, and per-client credentials. You can use it in three ways:
 	}
 	cmd.SetVersionTemplate(versionLine() + "\n")
 	cmd.Flags().Bool("version", false, "Print the version.") // cobra's own would take -v
-	addCommands(cmd, "Use a cluster", newProxy(s), newRun(s), newForward(s),
-		newAutostart(s), newLogin(s), newLogout(s), newRequest(s))
-	addCommands(cmd, "Set up a team's endpoint", newInit(s), newUsers(s), newClusters(s),
-		newHosts(s), newJoin(s), newServe(s), newCheck(s), newKubeconfig(s), newRBAC(s), newToken(s))
-	addCommands(cmd, "Operate", newStatus(s), newDoctor(s), newReload(s), newRenew(s), newDrain(s), newUndrain(s))
-	addCommands(cmd, "Control access", newCanI(s), newRequests(s), newApprove(s),
-		newDeny(s), newRevoke(s), newCertificates(s), newSessions(s))
-	addCommands(cmd, "Other commands", newCredential(s), newGossipKey(s), newSchema(s), newCompletion(s), newVersion(s))
+	for _, group := range commandGroupsFor(args) {
+		for _, sub := range group.commands {
+			addCommands(cmd, group.heading, sub.build(s))
+		}
+	}
 	refuseHelpForUnknown(cmd)
 	return cmd
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,11 +18,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/login"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // clusterSuffix matches a URL whose path is /clusters/NAME.
-var clusterSuffix = regexp.MustCompile(`(://[^/]+)/clusters/[^/?#]+/?$`)
+var clusterSuffix = lazyregexp.New(`(://[^/]+)/clusters/[^/?#]+/?$`)
 
 // hostOf parses a host's URL. The scheme is optional, and a trailing /clusters/NAME is ignored.
 func hostOf(text string) (*enroll.Host, error) {

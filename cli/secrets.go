@@ -2,12 +2,12 @@ package cli
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // errSecretTyped is returned if a command line has a secret where a name belongs.
@@ -31,7 +31,7 @@ func refuseSecrets(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-var auditID = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+var auditID = lazyregexp.New(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 
 // scrubbedStderr writes to a command's standard error with secrets removed, because an error may quote
 // any argument.

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -128,7 +128,7 @@ func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
 }
 
 // plainPath matches the paths that mean the same in every style of YAML and in JSON.
-var plainPath = regexp.MustCompile(`^(/[-\w.@+=~]+)+$`)
+var plainPath = lazyregexp.New(`^(/[-\w.@+=~]+)+$`)
 
 // validate checks the host file. Its values are substituted into the configuration's text, so they
 // must not contain YAML syntax.

@@ -3,13 +3,13 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -71,7 +71,7 @@ type names struct {
 }
 
 // wellFormed matches valid names. They are used in metric labels and in paths.
-var wellFormed = regexp.MustCompile(`^[a-zA-Z0-9][-a-zA-Z0-9_.@]*$`)
+var wellFormed = lazyregexp.New(`^[a-zA-Z0-9][-a-zA-Z0-9_.@]*$`)
 
 const maxName = 253
 

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -134,7 +134,7 @@ func bindable(path string) error {
 // The packaged units have systemd create their directories just before the first start.
 var (
 	packagedUnit    = "/usr/lib/systemd/system/kuberelay.service"
-	unitDirectories = regexp.MustCompile(`^/(run|var/log)/kuberelay(/[^/]+)?$`)
+	unitDirectories = lazyregexp.New(`^/(run|var/log)/kuberelay(/[^/]+)?$`)
 )
 
 func creatable(path string) error {

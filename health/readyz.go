@@ -3,8 +3,9 @@ package health
 import (
 	"bytes"
 	"net/http"
-	"regexp"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 const (
@@ -66,7 +67,7 @@ func failedChecks(body []byte) []string {
 	return names
 }
 
-var namePattern = regexp.MustCompile(`^[\w./:-]+$`)
+var namePattern = lazyregexp.New(`^[\w./:-]+$`)
 
 // validName reports whether a check name or UID from a server is safe to log.
 func validName(b []byte) bool {

@@ -3,6 +3,7 @@ package source
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -16,11 +17,11 @@ import (
 )
 
 // execCodecs encode and decode client.authentication.k8s.io ExecCredentials.
-var execCodecs = func() serializer.CodecFactory {
+var execCodecs = sync.OnceValue(func() serializer.CodecFactory {
 	scheme := runtime.NewScheme()
 	install.Install(scheme)
 	return serializer.NewCodecFactory(scheme)
-}()
+})
 
 // execGroup returns the API version that a kubeconfig wants its plugin to use.
 func execGroup(apiVersion string) (schema.GroupVersion, error) {
@@ -46,7 +47,7 @@ func execInfo(c *rest.Config, group schema.GroupVersion) (map[bool]string, error
 	}
 	info := make(map[bool]string, 2)
 	for _, interactive := range []bool{false, true} {
-		data, err := runtime.Encode(execCodecs.LegacyCodec(group), &clientauthentication.ExecCredential{
+		data, err := runtime.Encode(execCodecs().LegacyCodec(group), &clientauthentication.ExecCredential{
 			Spec: clientauthentication.ExecCredentialSpec{Interactive: interactive, Cluster: cluster},
 		})
 		if err != nil {
@@ -62,7 +63,7 @@ func execInfo(c *rest.Config, group schema.GroupVersion) (map[bool]string, error
 func (p *execPlugin) decode(stdout []byte) (*clientauthentication.ExecCredentialStatus, error) {
 	group := p.group
 	response := &clientauthentication.ExecCredential{}
-	_, kind, err := execCodecs.UniversalDecoder(group).Decode(stdout, nil, response)
+	_, kind, err := execCodecs().UniversalDecoder(group).Decode(stdout, nil, response)
 	if err != nil || kind.Version == runtime.APIVersionInternal { // the output names no version
 		return nil, fmt.Errorf("the output (%d bytes) is not an ExecCredential of %s", len(stdout), group)
 	}

@@ -3,7 +3,6 @@ package recording
 import (
 	"bytes"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/yaml"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Container is what a container runs. The JSON names are those of Kubernetes.
@@ -57,7 +58,7 @@ func ReadPod(contentType string, body []byte) (pod Pod, err error) {
 	return pod, err
 }
 
-var ephemeralPath = regexp.MustCompile(`^/spec/ephemeralContainers(/(-|\d+))?$`)
+var ephemeralPath = lazyregexp.New(`^/spec/ephemeralContainers(/(-|\d+))?$`)
 
 // readJSONPatch understands only operations that add whole containers. Any other operation could
 // change what the containers run.

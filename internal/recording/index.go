@@ -10,12 +10,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
@@ -87,7 +87,7 @@ type line struct {
 
 var (
 	errEntry = errors.New("is no entry")
-	validID  = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`) // an ID becomes a file's name
+	validID  = lazyregexp.New(`^[0-9A-Za-z-]{1,64}$`) // an ID becomes a file's name
 )
 
 func (l *line) parse() {

@@ -1,8 +1,12 @@
 package stream
 
-import "hash/crc32"
+import (
+	"hash/crc32"
+	"sync"
+)
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+// castagnoli is computed on first use, because that would take 3% of a command's start.
+var castagnoli = sync.OnceValue(func() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) })
 
 // fingerprint is the length and checksum of a sequence of bytes, such as the beginning of a frame.
 type fingerprint struct {
@@ -12,7 +16,7 @@ type fingerprint struct {
 
 func (p *fingerprint) add(b []byte) {
 	p.length += int64(len(b))
-	p.sum = crc32.Update(p.sum, castagnoli, b)
+	p.sum = crc32.Update(p.sum, castagnoli(), b)
 }
 
 // partialFrame is a frame of which the client has only the beginning, because the frame is too long

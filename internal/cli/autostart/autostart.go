@@ -11,7 +11,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,13 +19,14 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Ports are chosen below Linux's ephemeral port range, and below Kubernetes' NodePort range.
 const firstPort, ports = 20000, 10000
 
 // notInUnit matches the characters of a context name that are replaced in a unit name.
-var notInUnit = regexp.MustCompile(`[^A-Za-z0-9_]+`)
+var notInUnit = lazyregexp.New(`[^A-Za-z0-9_]+`)
 
 // Proxy is the proxy for one context. Its JSON is stored, and later releases read it.
 type Proxy struct {

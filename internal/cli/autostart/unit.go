@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // The templates are copies of those in systemd/user, which go:embed cannot reach.
@@ -34,7 +35,7 @@ var inherited = []string{
 }
 
 // plainPath matches paths that ExecStart= takes as they are.
-var plainPath = regexp.MustCompile(`^[A-Za-z0-9/._+-]+$`)
+var plainPath = lazyregexp.New(`^[A-Za-z0-9/._+-]+$`)
 
 // socketUnit returns the text of p's socket unit.
 func socketUnit(p Proxy) []byte {

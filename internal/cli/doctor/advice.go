@@ -3,7 +3,6 @@ package doctor
 import (
 	"crypto/x509"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -27,7 +27,7 @@ const (
 
 // commandWithConfig matches the commands in advice that take --config. A command followed by "there" is
 // meant for another host. It works on text because some advice comes from the running process: see peering.Explain.
-var commandWithConfig = regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain|update)|kubeconfig|rbac|reload|renew|revoke|serve|status|users (add|reissue))\b( there)?`)
+var commandWithConfig = lazyregexp.New(`kuberelay (certificates|check|hosts (remove|undrain|update)|kubeconfig|rbac|reload|renew|revoke|serve|status|users (add|reissue))\b( there)?`)
 
 // withConfigFlag adds --config to the commands in advice, unless the default file was examined.
 func (d *doctor) withConfigFlag(found []Finding) []Finding {

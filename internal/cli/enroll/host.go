@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -74,9 +74,9 @@ func sanitize(text string) string { return message.Cut(message.OneLine(text), 40
 
 // These patterns validate values from a host, which are shown on a terminal and written to a kubeconfig.
 var (
-	visible     = regexp.MustCompile(`^[!-~]{1,500}$`)
-	scope       = regexp.MustCompile(`^[-\w.:/]{1,200}$`)
-	clusterName = regexp.MustCompile(`^[a-zA-Z0-9][-\w.@]{0,252}$`)
+	visible     = lazyregexp.New(`^[!-~]{1,500}$`)
+	scope       = lazyregexp.New(`^[-\w.:/]{1,200}$`)
+	clusterName = lazyregexp.New(`^[a-zA-Z0-9][-\w.@]{0,252}$`)
 )
 
 // Logins asks the host, without a credential, where its users log in. On success, it returns at least one login.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -95,7 +95,7 @@ func loadSource(path, contextName string, read, readNamed readFunc) (*Source, er
 	return newSource(k, contextName, func(string) readFunc { return readNamed })
 }
 
-var syntaxError = regexp.MustCompile(`yaml: (line \d+)`)
+var syntaxError = lazyregexp.New(`yaml: (line \d+)`)
 
 // parseProblem explains an error of clientcmd, whose own text may quote a secret.
 func parseProblem(err error) string {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // A shell's start-up files often set KUBECONFIG. So the shell gets an extra start-up file, which restores
@@ -99,7 +99,7 @@ func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string,
 }
 
 // execsAnotherShell matches a line of a start-up file that replaces the shell, so that no later line runs.
-var execsAnotherShell = regexp.MustCompile(`(?m)^[^#\n]*\bexec\s+\S*\b(bash|zsh|fish|nu|tmux|screen|zellij)\b`)
+var execsAnotherShell = lazyregexp.New(`(?m)^[^#\n]*\bexec\s+\S*\b(bash|zsh|fish|nu|tmux|screen|zellij)\b`)
 
 // syntax describes how a shell sets, unsets and quotes variables.
 type syntax struct {

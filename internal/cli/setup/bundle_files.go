@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // emptyBundle returns a bundle for no host yet, which has only the configuration. text is the content of that file,
@@ -144,7 +144,7 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 	return nil
 }
 
-var loopbackServer = regexp.MustCompile(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
+var loopbackServer = lazyregexp.New(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
 
 // warnings returns what the operator has to do on the new host.
 func (b *bundle) warnings() (all []string) {

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -134,7 +134,7 @@ func (d *document) rescueComments(lines []string) {
 }
 
 // numberedHash matches a # as commentsIn has numbered it. U+E000 is a character for private use.
-var numberedHash = regexp.MustCompile("#\uE000[0-9]+\uE000")
+var numberedHash = lazyregexp.New("#\uE000[0-9]+\uE000")
 
 // commentsIn returns the comment of each line of a document, or "". A # begins a comment unless it is a part
 // of a value. To learn that for all of them at once, it parses a copy in which each # has a number.

@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -15,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -160,7 +160,7 @@ func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.
 	}
 }
 
-var pemCertificate = regexp.MustCompile(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----[ \t\r]*\n?`)
+var pemCertificate = lazyregexp.New(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----[ \t\r]*\n?`)
 
 // withSuccessor rewrites a PEM bundle: it puts successor first, and drops every certificate that has a
 // former CA's key. Comments and other blocks stay. trusted reports whether the bundle had such a

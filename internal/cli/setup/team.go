@@ -1,10 +1,11 @@
 package setup
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Team describes people who log in at an OpenID Connect issuer. The cluster sees each person's e-mail
@@ -22,7 +23,7 @@ type Team struct {
 type groupClient struct{ Name, Group string }
 
 // invalidInName matches characters that are valid in a group's name, but not in a client's.
-var invalidInName = regexp.MustCompile(`[^a-z0-9]+`)
+var invalidInName = lazyregexp.New(`[^a-z0-9]+`)
 
 // clients returns a client for each group, with a name that is derived from the group's and is not in taken.
 func (t Team) clients(taken []string) (all []groupClient) {

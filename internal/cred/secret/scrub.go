@@ -1,19 +1,18 @@
 package secret
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // known matches the secrets that can be recognised by their form.
-var known = regexp.MustCompile(strings.Join([]string{
-	`kuberelay_[\w-]{20,}`,              // from "kuberelay token"; see isMetric
-	`kuberelay-m1\.[\w.-]+`,             // from "kuberelay credential"
-	`eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*`,    // a JWT: an ID token, or a service account's
-	`(?:^|\s)[A-Za-z0-9+/]{43}=\B`,      // from "kuberelay gossip-key"
-	`AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+`, // for recordings
-	`-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*)`,
-}, "|"))
+var known = lazyregexp.New(`kuberelay_[\w-]{20,}` + // from "kuberelay token"; see isMetric
+	`|kuberelay-m1\.[\w.-]+` + // from "kuberelay credential"
+	`|eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*` + // a JWT: an ID token, or a service account's
+	`|(?:^|\s)[A-Za-z0-9+/]{43}=\B` + // from "kuberelay gossip-key"
+	`|AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+` + // for recordings
+	`|-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*)`)
 
 // isMetric reports whether a text that begins like a token is the name of a metric or a file. Only one
 // token in five billion has no upper-case letter.
@@ -33,8 +32,8 @@ func Scrub(text string) string {
 }
 
 var (
-	word = regexp.MustCompile(`[\w+=.~-]{16,}`)
-	run  = regexp.MustCompile(`[A-Za-z0-9]{16,}|[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}`)
+	word = lazyregexp.New(`[\w+=.~-]{16,}`)
+	run  = lazyregexp.New(`[A-Za-z0-9]{16,}|[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}`)
 )
 
 // looksGenerated reports whether a word looks generated: it has a UUID, or a long run of letters and

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -21,7 +21,7 @@ type OwnerError struct{ path, user string }
 
 func (e *OwnerError) Error() string { return e.path + " belongs to the user " + e.user }
 
-var descriptorPath = regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/self)/fd/\d+$`)
+var descriptorPath = lazyregexp.New(`^/dev/stdin$|^/(dev|proc/self)/fd/\d+$`)
 
 // ControlledBy returns nil if a file exists, and only root, this process's user and the user with the ID owner
 // can change it or its path. Otherwise the error says who else can.

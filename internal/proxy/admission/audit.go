@@ -3,7 +3,6 @@ package admission
 import (
 	"errors"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -171,7 +171,7 @@ func (s shared) auditComplete(tunnel []audit.Annotation) {
 	_ = log.Write(&e) // the log counts and reports errors itself
 }
 
-var filePath = regexp.MustCompile(`([\s"'=])\.*/[^\s"':,]+`)
+var filePath = lazyregexp.New(`([\s"'=])\.*/[^\s"':,]+`)
 
 // withoutPaths removes the paths of this host's files from a text. They belong in kuberelay's log only.
 func withoutPaths(text string) string { return filePath.ReplaceAllString(text, "$1[path]") }

@@ -2,13 +2,13 @@ package answer
 
 import (
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -18,8 +18,8 @@ import (
 
 // Any prefix may come before these paths, such as /clusters/NAME.
 var (
-	discoveryPath = regexp.MustCompile(`/(version|apis?|api/v1|apis/[^/]+/[^/]+|openapi/v.*)/?$`)
-	resourcePath  = regexp.MustCompile(`/(api/v1|apis/[^/]+/[^/]+)/[^/]`)
+	discoveryPath = lazyregexp.New(`/(version|apis?|api/v1|apis/[^/]+/[^/]+|openapi/v.*)/?$`)
+	resourcePath  = lazyregexp.New(`/(api/v1|apis/[^/]+/[^/]+)/[^/]`)
 )
 
 // maxMatchedPath limits the work that a refused request can cause.

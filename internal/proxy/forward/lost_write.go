@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"regexp"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Write is a client's write after its attempts, and before the client gets the result. Through it, package
@@ -104,7 +104,7 @@ func (w *Write) Lost() *Failure {
 // transportError matches the text of an [httpclient.Error] for a request that was sent. In every release, a host's
 // 502 for a revoked write differs from that for a lost one only in lacking such a text. That text and the
 // single cause are therefore a protocol between releases: TestAHostsLostWriteKeepsItsReleasedForm pins both sides.
-var transportError = regexp.MustCompile(`:\d+, (write|response header)[: ]`)
+var transportError = lazyregexp.New(`:\d+, (write|response header)[: ]`)
 
 // lostAtHost returns the failure that a response stands for, if a kuberelay host has lost the real one.
 func lostAtHost(resp *http.Response) *Failure {

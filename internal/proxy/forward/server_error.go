@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/steering"
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -17,7 +17,7 @@ import (
 // also returns a bare "rpc error", but the API server reports that after "Internal error occurred".
 //
 // Source: go.etcd.io/etcd, api/v3rpc/rpctypes; k8s.io/apiserver, pkg/storage/errors and pkg/storage/etcd3.
-var fromEtcd = regexp.MustCompile(`etcdserver: |could not be completed at this time|^rpc error: code = `)
+var fromEtcd = lazyregexp.New(`etcdserver: |could not be completed at this time|^rpc error: code = `)
 
 func containsAny(body []byte, texts []string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(body, []byte(text)) })
@@ -85,7 +85,7 @@ func (r *Request) comparable() bool {
 }
 
 // urlQuery matches the query of a URL in a message. That of an exec has the command, which may contain a secret.
-var urlQuery = regexp.MustCompile(`\?[^\s"]+`)
+var urlQuery = lazyregexp.New(`\?[^\s"]+`)
 
 // newServerError reads the message from the start of a body: a Status as JSON or protobuf, or plain text.
 func newServerError(code int, body []byte) steering.ServerError {
@@ -122,5 +122,5 @@ func execError(frames []byte) *steering.ServerError {
 // if the pod lacks the container or the command.
 //
 // Source: k8s.io/client-go, transport/spdy/spdy.go; k8s.io/kubernetes, pkg/kubelet/server/server.go.
-var kubeletFailure = regexp.MustCompile(
+var kubeletFailure = lazyregexp.New(
 	`^Internal error occurred: (error sending request|unable to upgrade connection: (Unauthorized|Forbidden))`)

@@ -3,9 +3,9 @@ package forward
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/protofield"
 )
 
@@ -34,7 +34,7 @@ func statusMessage(body []byte) string {
 }
 
 // openString matches a colon and a JSON string, up to its closing quote or an incomplete escape.
-var openString = regexp.MustCompile(`^\s*:\s*("(?:[^"\\]|\\[^u]|\\u[[:xdigit:]]{4})*)`)
+var openString = lazyregexp.New(`^\s*:\s*("(?:[^"\\]|\\[^u]|\\u[[:xdigit:]]{4})*)`)
 
 // stringAfterKey decodes as much of a JSON member's value as there is. It returns "" unless that is a string.
 func stringAfterKey(rest []byte) (value string) {

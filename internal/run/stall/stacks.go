@@ -3,10 +3,11 @@ package stall
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // maxDump bounds the size of the runtime's stack dump. It fits roughly ten thousand goroutines.
@@ -34,10 +35,10 @@ type stackGroup struct {
 }
 
 var (
-	header = regexp.MustCompile(`^goroutine \d+.*\[(.*)\]:$`)
+	header = lazyregexp.New(`^goroutine \d+.*\[(.*)\]:$`)
 	// A line of code is indented and ends in an offset, which is left out,
 	// because it may differ between goroutines at the same place.
-	offset = regexp.MustCompile(` \+0x[0-9a-f]+$`)
+	offset = lazyregexp.New(` \+0x[0-9a-f]+$`)
 )
 
 // summary shortens a dump from the runtime.

@@ -3,8 +3,9 @@ package kubeversion
 
 import (
 	"encoding/json"
-	"regexp"
 	"strconv"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Version is an API server's version. It is zero if the server does not report one.
@@ -26,9 +27,9 @@ func (v Version) AtLeast(major, minor uint) bool {
 var (
 	// release matches gitVersion. It allows only characters that are safe in logs, terminals and metric
 	// labels.
-	release = regexp.MustCompile(`^v?(\d{1,3}\.\d{1,3})[-+.\w]{0,56}$`)
+	release = lazyregexp.New(`^v?(\d{1,3}\.\d{1,3})[-+.\w]{0,56}$`)
 	// minorRelease allows for the "33+" of builds with patches.
-	minorRelease = regexp.MustCompile(`^(\d{1,3})\.(\d{1,3})\+?$`)
+	minorRelease = lazyregexp.New(`^(\d{1,3})\.(\d{1,3})\+?$`)
 )
 
 // Parse reads version.Info of k8s.io/apimachinery. Since 1.33 it has fields for the

@@ -1,11 +1,12 @@
 package message
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
-var plainWord = regexp.MustCompile(`^[-\w./:@%+=,]+$`)
+var plainWord = lazyregexp.New(`^[-\w./:@%+=,]+$`)
 
 // ShellWord returns text as one word of a shell's command line, for advice that people paste.
 func ShellWord(text string) string {

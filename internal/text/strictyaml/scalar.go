@@ -7,13 +7,13 @@ import (
 	"math"
 	"math/big"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -180,7 +180,7 @@ func advise(err error, value string, secret bool) error {
 }
 
 // rfc3339 checks what package time is too lenient about (golang/go#54580).
-var rfc3339 = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[-+]\d\d:\d\d)$`)
+var rfc3339 = lazyregexp.New(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[-+]\d\d:\d\d)$`)
 
 func setTime(n *yaml.Node, v reflect.Value, secret bool) error {
 	text := strings.Replace(n.Value, " ", "T", 1)            // RFC 3339 allows a blank, and date --rfc-3339 prints one

@@ -6,21 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Patterns for the errors of package yaml, which are plain text.
 var (
-	syntaxLine    = regexp.MustCompile(`^yaml: line (\d+): `)
-	unknownAnchor = regexp.MustCompile(`^yaml: unknown anchor '(.*)' referenced`)
+	syntaxLine    = lazyregexp.New(`^yaml: line (\d+): `)
+	unknownAnchor = lazyregexp.New(`^yaml: unknown anchor '(.*)' referenced`)
 	// fromParser matches the errors of parserc.go. Many of the scanner's begin with the same words.
-	fromParser = regexp.MustCompile(`^(did not find expected (key|node content|<|'[-,]')|found (duplicate %|incompatible YAML|undefined tag))`)
+	fromParser = lazyregexp.New(`^(did not find expected (key|node content|<|'[-,]')|found (duplicate %|incompatible YAML|undefined tag))`)
 )
 
 func syntaxProblem(data []byte, err error) *Problem {

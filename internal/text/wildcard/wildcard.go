@@ -4,8 +4,9 @@ package wildcard
 
 import (
 	"errors"
-	"regexp"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Match reports whether pattern matches all of name.
@@ -32,7 +33,7 @@ func Match(pattern, name string) bool {
 }
 
 // unsupportedSyntax matches regular expression and shell glob syntax.
-var unsupportedSyntax = regexp.MustCompile(`^\^|\$$|[?\[\]{}\\]|\*\*|\(.*\|.*\)|(^|[-/:@])\.[*+]`)
+var unsupportedSyntax = lazyregexp.New(`^\^|\$$|[?\[\]{}\\]|\*\*|\(.*\|.*\)|(^|[-/:@])\.[*+]`)
 
 // Check returns an error for a pattern that is empty or written in another syntax.
 func Check(pattern string) error {

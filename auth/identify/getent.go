@@ -175,7 +175,7 @@ func parseAccount(id, name string) (account, error) {
 // getent looks up a name or an ID in the database passwd or group. It returns notFound if there is
 // no such record, or no getent.
 func getent(ctx context.Context, database, key string, notFound error) (account, error) {
-	if strings.HasPrefix(key, "-") {
+	if isOption(key) {
 		return account{}, notFound
 	}
 	out, err := output(ctx, "getent", database, key)
@@ -186,6 +186,14 @@ func getent(ctx context.Context, database, key string, notFound error) (account,
 	case err != nil:
 		return account{}, fmt.Errorf("getent %s: %w", database, err)
 	}
+	return parseRecord(database, out)
+}
+
+// isOption reports whether getent would read a key as an option.
+func isOption(key string) bool { return strings.HasPrefix(key, "-") }
+
+// parseRecord parses the first record that getent has printed.
+func parseRecord(database, out string) (account, error) {
 	fields := strings.SplitN(strings.TrimSpace(out), ":", 4) // name:password:ID:…, see passwd(5) and group(5)
 	if len(fields) < 3 {
 		return account{}, fmt.Errorf("getent %s printed no record", database)

@@ -19,6 +19,8 @@ type nameCache struct {
 	kind   string // uid or gid
 	find   func(ctx context.Context, name string) (account, error)
 	nameOf func(ctx context.Context, id uint32) string // "" if unknown
+	// findBatch is a cheaper find for many names, which may leave out any of them. It may be nil.
+	findBatch func(ctx context.Context, names []string) map[string]account
 	// inUse reports whether a caller with the ID is still served from a stale lookup. The name must not
 	// expire before that lookup does, or the caller would match a later client in the configuration.
 	inUse func(id uint32) bool
@@ -36,6 +38,11 @@ type resolution struct {
 	notFound time.Time // when the last lookup with the result "not found" began
 	seen     time.Time // the last time that the system knew the name; zero if the name is unresolved
 	err      error     // why the name is unresolved
+}
+
+// failed reports whether a lookup has left the name unresolved, or has not found it since it was last seen.
+func (r resolution) failed() bool {
+	return !r.asked.IsZero() && (r.err != nil || !r.notFound.IsZero())
 }
 
 var errNotLookedUp = errors.New("not looked up yet")
@@ -74,23 +81,10 @@ func (c *nameCache) version() uint64 {
 	return c.changes
 }
 
-// refresh looks up the names, for at most lookupTimeout.
+// refresh looks up the names, for at most batchTimeout and lookupTimeout together.
 func (c *nameCache) refresh(ctx context.Context, names []string) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	slots := make(chan struct{}, maxParallelLookups)
-	found := make([]resolution, len(names))
 	asked := time.Now()
-	var work sync.WaitGroup
-	for i, name := range names {
-		found[i].err = guard.ErrPanicked
-		userLookupGuard.GoIn(&work, func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			found[i] = c.look(ctx, name)
-		})
-	}
-	work.Wait()
+	found := c.lookAll(ctx, names)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, name := range names {
@@ -109,6 +103,28 @@ func (c *nameCache) refresh(ctx context.Context, names []string) {
 		c.byID = byID
 		c.changes++
 	}
+}
+
+// lookAll returns a resolution for each name. Only a name's own lookup can make it unresolved.
+func (c *nameCache) lookAll(ctx context.Context, names []string) []resolution {
+	batched := c.findInBatches(ctx, names)
+	found := make([]resolution, len(names))
+	var left []int // indexes of names
+	for i, name := range names {
+		if a, ok := batched[name]; ok {
+			found[i] = resolution{account: a, seen: time.Now()}
+			continue
+		}
+		found[i].err = guard.ErrPanicked
+		left = append(left, i)
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	inParallel(len(left), func(n int) {
+		i := left[n]
+		found[i] = c.look(ctx, names[i])
+	})
+	return found
 }
 
 // look looks up one name. If that fails, the name keeps its ID for staleLookupTTL, unless the ID now

@@ -48,7 +48,7 @@ type Users struct {
 // NewUsers returns Users that have not looked up anyone yet.
 func NewUsers() *Users {
 	u := &Users{
-		users:   nameCache{kind: "uid", find: findUser, nameOf: userName, known: make(map[string]resolution)},
+		users:   nameCache{kind: "uid", find: findUser, findBatch: findUsers, nameOf: userName, known: make(map[string]resolution)},
 		groups:  nameCache{kind: "gid", find: findGroup, nameOf: groupName, known: make(map[string]resolution)},
 		members: newMemberships(userMember, lookupTimeout),
 		revoked: newRevokedUsers(),
@@ -71,7 +71,7 @@ func (u *Users) Lookup(name string) (uint32, error) {
 	return r.id, r.err
 }
 
-// Refresh looks up the names, for at most ten seconds. A name that the system no longer
+// Refresh looks up the names, for at most twelve seconds. A name that the system no longer
 // knows keeps its ID for five minutes, unless the ID now belongs to another user.
 func (u *Users) Refresh(ctx context.Context, names []string) { u.users.refresh(ctx, names) }
 

@@ -143,9 +143,7 @@ func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
 		return fmt.Sprintf("%sdelete the user %q from its role bindings, which others may share. To find them:", in, user) + indent + kubectl +
 			"get clusterrolebindings,rolebindings -A -o wide | grep -Fw -- " + message.ShellWord(message.OneLine(user))
 	}
-	inUse := slices.ContainsFunc(rbac.Of(r.Configuration, u.Credential), func(n rbac.Needs) bool {
-		return n.Cluster == u.Cluster
-	})
+	inUse := hasGrant(r.Configuration, u.Cluster, func(g config.Grant) bool { return g.Credential == u.Credential })
 	switch {
 	case u.Impersonate.User != "":
 		command := "kuberelay rbac --cluster=" + u.Cluster + configFlag(r.Config) + " | " + kubectl + "apply -f -"
@@ -154,7 +152,7 @@ func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
 				rbac.Name(r.Configuration, "kuberelay:"+u.Credential)
 		}
 		steps := []string{in + "update which users kuberelay may impersonate:" + indent + command}
-		if isImpersonated(r.Configuration, u.Cluster, u.Impersonate.User) {
+		if hasGrant(r.Configuration, u.Cluster, func(g config.Grant) bool { return g.Impersonate.User == u.Impersonate.User }) {
 			return steps // other clients need that user's role bindings
 		}
 		return append(steps, unbind(u.Impersonate.User))
@@ -173,9 +171,9 @@ func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
 	return []string{valid + "Revoke it if its issuer can.", unbind(u.Stored.User)}
 }
 
-// isImpersonated reports whether some grant for a cluster impersonates a user.
-func isImpersonated(cfg *config.Configuration, cluster, user string) bool {
+// hasGrant reports whether some grant for a cluster matches.
+func hasGrant(cfg *config.Configuration, cluster string, matches func(config.Grant) bool) bool {
 	return slices.ContainsFunc(cfg.Clients, func(c config.Client) bool {
-		return slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Cluster == cluster && g.Impersonate.User == user })
+		return slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Cluster == cluster && matches(g) })
 	})
 }

@@ -26,11 +26,12 @@ func withoutGrants(cfg *config.Configuration, unwanted func(config.Grant) bool) 
 // directRoles returns the roles that a cluster's direct grants need.
 func directRoles(cfg *config.Configuration, cluster string) (all []Role) {
 	direct := withoutGrants(cfg, func(g config.Grant) bool { return g.Cluster != cluster || g.Impersonate.User != "" })
+	needs := needsOn(direct, cluster)
 	for i := range cfg.Credentials {
 		c := &cfg.Credentials[i]
-		if needs := Of(direct, c.Name); len(needs) > 0 && !c.Caller {
+		if n := needs[credentialAt{c.Name, cluster}]; n != nil && !c.Caller {
 			r := Role{Credential: c.Name, rules: ruleSet{}}
-			r.addNeeds(direct, needs[0], false)
+			r.addNeeds(direct, *n, false)
 			all = append(all, r)
 		}
 	}

@@ -35,18 +35,39 @@ type use struct {
 // Of returns what grants need of a credential, for each cluster on which they use it, in the
 // order of the configuration.
 func Of(cfg *config.Configuration, credential string) []Needs {
+	needs := needsOf(cfg, func(g *config.Grant) bool { return g.Credential == credential })
 	var all []Needs
 	for i := range cfg.Clusters {
-		n := Needs{Cluster: cfg.Clusters[i].Name, Credential: credential, Whom: make(map[Attributes][]string)}
-		for j := range cfg.Clients {
-			for _, g := range cfg.Clients[j].Grants {
-				if g.Credential == credential && g.Cluster == n.Cluster {
-					n.add(&cfg.Clients[j], g)
-				}
-			}
+		if n := needs[credentialAt{credential, cfg.Clusters[i].Name}]; n != nil {
+			all = append(all, *n)
 		}
-		if len(n.uses) > 0 {
-			all = append(all, n)
+	}
+	return all
+}
+
+// credentialAt is the names of a credential, and of a cluster at which grants use it.
+type credentialAt struct{ credential, cluster string }
+
+// needsOn returns what the grants for a cluster need of each credential.
+func needsOn(cfg *config.Configuration, cluster string) map[credentialAt]*Needs {
+	return needsOf(cfg, func(g *config.Grant) bool { return g.Cluster == cluster })
+}
+
+// needsOf returns what the selected grants need. It visits each grant once, client by client.
+func needsOf(cfg *config.Configuration, selects func(*config.Grant) bool) map[credentialAt]*Needs {
+	all := make(map[credentialAt]*Needs)
+	for i := range cfg.Clients {
+		client := &cfg.Clients[i]
+		for j := range client.Grants {
+			g := &client.Grants[j]
+			if !selects(g) {
+				continue
+			}
+			at := credentialAt{g.Credential, g.Cluster}
+			if all[at] == nil {
+				all[at] = &Needs{Cluster: g.Cluster, Credential: g.Credential, Whom: make(map[Attributes][]string)}
+			}
+			all[at].add(client, *g)
 		}
 	}
 	return all
@@ -70,14 +91,21 @@ func (n *Needs) add(client *config.Client, g config.Grant) {
 func (n *Needs) use(client string, u use) {
 	u.client = client
 	n.uses = append(n.uses, u)
-	if u.mode == legacy && !slices.Contains(n.Unconstrained, client) {
-		n.Unconstrained = append(n.Unconstrained, client)
+	if u.mode == legacy {
+		n.Unconstrained = appendClient(n.Unconstrained, client)
 	}
 	for _, a := range attributes(u.as) {
-		if !slices.Contains(n.Whom[a], client) {
-			n.Whom[a] = append(n.Whom[a], client)
-		}
+		n.Whom[a] = appendClient(n.Whom[a], client)
 	}
+}
+
+// appendClient adds a client to a list once. The uses of a client are adjacent, so only the last entry
+// can be the same.
+func appendClient(clients []string, client string) []string {
+	if len(clients) > 0 && clients[len(clients)-1] == client {
+		return clients
+	}
+	return append(clients, client)
 }
 
 // Users returns users with which impersonation can be tried.
@@ -107,11 +135,11 @@ func (n *Needs) Escalation(constrained bool) (why, remedy string, masters bool) 
 			}
 			switch a {
 			case Masters:
-				named = union(named, []string{u.client})
+				named = appendClient(named, u.client)
 			case Attributes{Verb: "impersonate", Resource: "groups"}:
-				anyGroup = union(anyGroup, []string{u.client})
+				anyGroup = appendClient(anyGroup, u.client)
 			case Attributes{Verb: "impersonate", Resource: "users"}:
-				anyUser = union(anyUser, []string{u.client})
+				anyUser = appendClient(anyUser, u.client)
 			}
 		}
 	}

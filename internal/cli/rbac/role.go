@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -36,6 +37,8 @@ func Name(cfg *config.Configuration, name string) string {
 // Roles returns the role of each credential on a cluster, in the order of the configuration, followed by
 // the role of the kubeconfig's user. constrained says whether the cluster has constrained impersonation.
 func Roles(cfg *config.Configuration, cluster string, constrained bool) (all []Role) {
+	needs := needsOn(cfg, cluster)
+	tokens := tokensRequestedOn(cfg, cluster)
 	for i := range cfg.Credentials {
 		name := cfg.Credentials[i].Name
 		if cfg.Credentials[i].Caller {
@@ -43,12 +46,10 @@ func Roles(cfg *config.Configuration, cluster string, constrained bool) (all []R
 		}
 		r := Role{Credential: name, name: Name(cfg, "kuberelay:"+name), rules: ruleSet{},
 			about: []string{fmt.Sprintf("What credential %s needs on cluster %s.", name, cluster)}}
-		for _, n := range Of(cfg, name) {
-			if n.Cluster == cluster {
-				r.addNeeds(cfg, n, constrained)
-			}
+		if n := needs[credentialAt{name, cluster}]; n != nil {
+			r.addNeeds(cfg, *n, constrained)
 		}
-		r.requestTokens(cfg, cluster)
+		r.requestTokens(tokens[name])
 		if len(r.rules) > 0 {
 			all = append(all, r)
 		}
@@ -150,15 +151,24 @@ func (r *Role) allowImpersonating(u use, constrained bool) {
 	}
 }
 
-// requestTokens adds the rules for the service account tokens that are requested with this credential.
-func (r *Role) requestTokens(cfg *config.Configuration, cluster string) {
+// tokensRequestedOn returns a cluster's service account tokens, by the credential that requests them.
+func tokensRequestedOn(cfg *config.Configuration, cluster string) map[string][]*auth.ServiceAccountToken {
+	tokens := make(map[string][]*auth.ServiceAccountToken)
 	for i := range cfg.Credentials {
-		if t := cfg.Credentials[i].ServiceAccountToken; t != nil && t.Credential == r.Credential && t.Cluster == cluster {
-			r.rules.add(t.Namespace, Rule{
-				Groups: []string{""}, Resources: []string{"serviceaccounts/token"}, Names: []string{t.ServiceAccount},
-				Verbs: []string{"create"},
-			})
+		if t := cfg.Credentials[i].ServiceAccountToken; t != nil && t.Cluster == cluster {
+			tokens[t.Credential] = append(tokens[t.Credential], t)
 		}
+	}
+	return tokens
+}
+
+// requestTokens adds the rules for the service account tokens that are requested with this credential.
+func (r *Role) requestTokens(tokens []*auth.ServiceAccountToken) {
+	for _, t := range tokens {
+		r.rules.add(t.Namespace, Rule{
+			Groups: []string{""}, Resources: []string{"serviceaccounts/token"}, Names: []string{t.ServiceAccount},
+			Verbs: []string{"create"},
+		})
 	}
 }
 

@@ -14,6 +14,25 @@ type Rule struct {
 	Names     []string `yaml:"resourceNames,omitempty"`
 	URLs      []string `yaml:"nonResourceURLs,omitempty"`
 	Verbs     []string `yaml:"verbs"`
+
+	hasName map[string]bool // has the Names once addNames has been called
+}
+
+// addNames adds the names that a rule lacks. A rule may have a name for each user.
+func (r *Rule) addNames(names []string) {
+	if r.hasName == nil {
+		r.Names = slices.Clone(r.Names) // they may be a policy's
+		r.hasName = make(map[string]bool)
+		for _, name := range r.Names {
+			r.hasName[name] = true
+		}
+	}
+	for _, name := range names {
+		if !r.hasName[name] {
+			r.hasName[name] = true
+			r.Names = append(r.Names, name)
+		}
+	}
 }
 
 // MarshalYAML writes a rule on one line.
@@ -42,7 +61,7 @@ func (s ruleSet) add(namespace string, r Rule) {
 			old.Verbs = union(old.Verbs, r.Verbs)
 			return
 		case slices.Equal(old.Verbs, r.Verbs) && len(old.Names) > 0 && len(r.Names) > 0:
-			old.Names = union(old.Names, r.Names)
+			old.addNames(r.Names)
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // clusterFiles returns the paths that kuberelay init and clusters add choose for a cluster's files.
@@ -71,6 +72,7 @@ func deleteUnused(file string, old, next *config.Configuration) (deleted, warnin
 	dir := filepath.Dir(file)
 	named := sharedFiles(next)
 	unused := unusedUserCredentials(dir, named)
+	namedFiles := filestate.NewSet(named)
 	used, _ := readUsedPorts(dir, old) // it also has the clusters that an earlier edit has removed
 	for _, name := range slices.AppendSeq(ClusterNames(old), maps.Values(used)) {
 		kubeconfig, token := clusterFiles(dir, name)
@@ -79,15 +81,15 @@ func deleteUnused(file string, old, next *config.Configuration) (deleted, warnin
 			continue
 		}
 		for _, path := range []string{token, kubeconfig} {
-			if !containsFile(named, path) && !slices.Contains(unused, path) {
+			if !namedFiles.Contains(path) && !slices.Contains(unused, path) {
 				unused = append(unused, path)
 			}
 		}
 	}
 	deleted, warnings = deleteFiles(file, old, unused)
-	accountedFor := slices.Concat(named, unused, next.SecretFiles())
+	accountedFor := filestate.NewSet(slices.Concat(named, unused, next.SecretFiles()))
 	for _, path := range old.SecretFiles() {
-		if fileExists(path) && !containsFile(accountedFor, path) {
+		if fileExists(path) && !accountedFor.Contains(path) {
 			warnings = append(warnings, path+" is no longer used, and may contain a secret: delete it unless you need it")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -27,6 +28,8 @@ type sibling struct {
 	path string
 	text []byte
 	cfg  *config.Configuration // nil if the file is no valid configuration
+	// files returns the files that cfg names. It is nil if cfg is.
+	files func() filestate.Set
 }
 
 func siblingsOf(file string) (all []sibling) {
@@ -40,6 +43,7 @@ func siblingsOf(file string) (all []sibling) {
 		s.text = contentOf(s.path)
 		if cfg, err := config.Parse(s.text, s.path); err == nil {
 			s.cfg = cfg
+			s.files = sync.OnceValue(func() filestate.Set { return filestate.NewSet(sharedFiles(cfg)) })
 		}
 		all = append(all, s)
 	}
@@ -68,7 +72,7 @@ func (s sibling) isCopyOf(cfg *config.Configuration) bool {
 // uses reports whether s refers to a file in its directory.
 func (s sibling) uses(path string) bool {
 	if s.cfg != nil {
-		return containsFile(sharedFiles(s.cfg), path)
+		return s.files().Contains(path)
 	}
 	// The file may be in the middle of an edit. A cluster's kubeconfig refers to its token.
 	name := strings.TrimPrefix(path, filepath.Dir(s.path))
@@ -76,17 +80,16 @@ func (s sibling) uses(path string) bool {
 	return bytes.Contains(s.text, []byte(name)) || bytes.Contains(s.text, []byte(kubeconfig))
 }
 
-func containsFile(paths []string, path string) bool {
-	return slices.ContainsFunc(paths, func(other string) bool { return filestate.SameFile(path, other) })
-}
+// containsFile is for a single question. A loop needs its own [filestate.Set].
+func containsFile(paths []string, path string) bool { return filestate.NewSet(paths).Contains(path) }
 
 // deleteFiles deletes files that the configuration in file no longer needs, unless a sibling uses them. A copy
 // of the configuration does not preserve the files that old named, or a removed user's credential would stay.
 func deleteFiles(file string, old *config.Configuration, paths []string) (deleted, warnings []string) {
-	named := sharedFiles(old)
+	named := filestate.NewSet(sharedFiles(old))
 	siblings := siblingsOf(file)
 	for _, path := range paths {
-		own := containsFile(named, path)
+		own := named.Contains(path)
 		keeps := func(s sibling) bool {
 			if own && s.isCopyOf(old) {
 				return false

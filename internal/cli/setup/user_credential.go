@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // store verifies the user's own credential, and writes its file.
@@ -89,12 +90,13 @@ func (a *addition) readKubeconfig(ctx context.Context) (*kubecred.Source, error)
 // include leftovers of users who were removed earlier.
 func unusedUserCredentials(dir string, needed []string) (paths []string) {
 	stored, _ := fs.Glob(os.DirFS(dir), filepath.ToSlash(usercred.File("*", "*"))) // the pattern is valid
-	named := make(map[string]bool, len(needed))                                    // spares most files a comparison with every needed one
+	named := make(map[string]bool, len(needed))                                    // a needed link may lead to no file now
 	for _, path := range needed {
 		named[path] = true
 	}
+	neededFiles := filestate.NewSet(needed)
 	for _, name := range stored {
-		if path := filepath.Join(dir, name); !named[path] && !containsFile(needed, path) {
+		if path := filepath.Join(dir, name); !named[path] && !neededFiles.Contains(path) {
 			paths = append(paths, path)
 		}
 	}

@@ -60,7 +60,7 @@ func secret(path string, info fs.FileInfo) error {
 		return nil // On Windows, the mode does not show who has access.
 	}
 	forbidden := Others(info) & 0o066
-	if inCredentialsDirectory(path) {
+	if info.Mode()&0o040 != 0 && inCredentialsDirectory(path) { // serve checks each secret file again and again
 		forbidden &^= 0o040
 	}
 	if mode := info.Mode().Perm(); mode&forbidden != 0 {

@@ -166,7 +166,7 @@ func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 }
 
 // AbsentUsers returns a warning for each unixUser and unixGroup that this system does not know, and for
-// each approver who cannot approve anything on it. It looks them up, for at most half a minute.
+// each approver who cannot approve anything on it. It looks them up, for at most 35 seconds.
 func (c *Configuration) AbsentUsers() []string {
 	issuers := identify.NewIssuers(nil)
 	defer issuers.Close()

@@ -149,6 +149,10 @@ cost) ## Requests and watches cost at most 20% more than in the last release.
 scale) ## Ten times the size takes at most 15 times the CPU time.
 	go run ./test/bench -scale "$@"
 	;;
+overhead) ## Whole commands and a large team cost little more than their baselines (10 min).
+	read -r _ commit < <(grep '^v0.14.0 ' hack/releases.txt)
+	go run ./test/bench -overhead -before="$commit" "$@"
+	;;
 mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
 	go -C test/lab/systemd test -count=1 -tags=mutants ./deadlock
 	go test -count=1 -timeout=2h -v -tags=mutants,slow -run='^TestMutants' "$@" ./test/sim -args -mutants="${MUTANTS:-.}"

@@ -163,7 +163,7 @@ func TestFlags(t *testing.T) {
 		t.Errorf("error %v, want one that says how to get it", err)
 	}
 	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-only", "get,lost"}, {"-duration", "1ms"}, {"-page", "doc.go"},
-		{"-page", "../../docs/performance.md", "-only", "get"}} {
+		{"-page", "../../docs/performance.md", "-only", "get"}, {"-overhead"}} {
 		if _, err := parseFlags(args); err == nil {
 			t.Errorf("%v was accepted", args)
 		}

@@ -108,6 +108,9 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 
 // needs reports whether the run needs a program.
 func (c config) needs(program string) bool {
+	if c.overhead {
+		return program == kubectl || program == haproxy
+	}
 	return !c.soak && !c.scale && c.profile == "" && slices.ContainsFunc(c.selected(), func(p part) bool {
 		return p.client != "" && (program == p.client || program == nginx) ||
 			slices.ContainsFunc(p.proxies, func(name string) bool { return slices.Contains(programsOf(name), program) })

@@ -46,18 +46,23 @@ func (e environment) startDaemon(ctx context.Context) (*daemon, error) {
 		shared:    shared,
 		single:    &proxy{addr: single, pid: shared.pid},
 		secure:    new(*shared),
-		control:   (&proxy{addr: "kuberelay"}).caller(),
+		control:   controlCaller(socket),
 	}
 	d.secure.addr, d.secure.tls, d.secure.token = secure, trusting(e.origin.ca), clientToken
-	d.control.transport.DisableKeepAlives = true
-	d.control.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}
 	if err := errors.Join(awaitPort(ctx, single), awaitPort(ctx, secure)); err != nil {
 		d.stop()
 		return nil, err
 	}
 	return d, nil
+}
+
+func controlCaller(socket string) *caller {
+	c := (&proxy{addr: "kuberelay"}).caller()
+	c.transport.DisableKeepAlives = true
+	c.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socket)
+	}
+	return c
 }
 
 // overHTTP2 returns the secure listener for clients of HTTP/2. To stop it stops the daemon.

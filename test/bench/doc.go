@@ -42,5 +42,8 @@
 // With -scale, kuberelay is compared with itself at ten times the size, which may take at most 15
 // times the CPU time: see scale.go. The run ends with the cost of an idle cluster.
 //
+// With -overhead, whole kubectl commands, kuberelay credential and a large team are each compared with
+// a baseline, and must stay within a multiple of its CPU time: see overhead.go.
+//
 // It needs Linux. The part distance also needs iproute2, /dev/net/tun, and root or user namespaces.
 package main

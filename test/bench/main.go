@@ -32,6 +32,7 @@ type config struct {
 	maxRSS             float64 // MiB
 	watches            int
 	soak, scale        bool
+	overhead           bool
 	rate               int // requests a second of the soak
 	json, page         string
 	profile            string // file for a CPU profile
@@ -95,6 +96,7 @@ func parseFlags(args []string) (config, error) {
 	fs.IntVar(&c.watches, "watches", 2000, "watches that are open at once")
 	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")
 	fs.BoolVar(&c.scale, "scale", false, "instead of comparing proxies, fail if ten times the size takes over 15 times the CPU time")
+	fs.BoolVar(&c.overhead, "overhead", false, "instead of comparing proxies, limit the CPU time of whole commands and of a large team; needs -before")
 	fs.IntVar(&c.rate, "rate", 500, "requests a second of the soak")
 	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`; with -only, its other parts are kept")
 	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file` (docs/performance.md), and the picture beside it; lower the limits that the figures allow")
@@ -112,6 +114,9 @@ func parseFlags(args []string) (config, error) {
 	}
 	if c.rounds < 1 || c.origins < 1 || c.rate < 1 || c.watches < 2 || c.duration < shortestDuration {
 		return c, errors.New("-rounds, -origins and -rate have to be at least 1, -watches at least 2, -duration at least 100ms")
+	}
+	if c.overhead && c.before == "" {
+		return c, errors.New("-overhead needs -before, which make suite NAME=overhead gives")
 	}
 	if c.page != "" { // before the run, which takes minutes
 		if len(c.only) > 0 && c.json == "" {
@@ -172,6 +177,8 @@ func run(ctx context.Context, args []string) (err error) {
 		return runProfile(ctx, env)
 	case cfg.scale:
 		return runScale(ctx, env, os.Stdout)
+	case cfg.overhead:
+		return runOverhead(ctx, env, os.Stdout)
 	case cfg.soak:
 		return runSoak(ctx, env, os.Stdout)
 	}

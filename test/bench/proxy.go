@@ -68,20 +68,24 @@ type environment struct {
 	watching        bool         // the part is about watches
 	subject         string       // the part's first candidate, which -before runs with the earlier program
 	tokenClients    int          // further clients of serve: see tokenOf
-	variables       []string     // further environment variables of serve
+	variables       []string     // further environment variables of serve, and of runCommand
 }
 
 func (e environment) writeKubeconfig() error {
+	return e.writeKubeconfigFor("https://"+e.origin.addrs[0], cmp.Or(e.user, "token: "+token))
+}
+
+func (e environment) writeKubeconfigFor(server, user string) error {
 	text := fmt.Sprintf(`apiVersion: v1
 kind: Config
 current-context: bench
 clusters:
-- {name: bench, cluster: {server: "https://%s", certificate-authority-data: %s}}
+- {name: bench, cluster: {server: "%s", certificate-authority-data: %s}}
 users:
 - {name: bench, user: {%s}}
 contexts:
 - {name: bench, context: {cluster: bench, user: bench}}
-`, e.origin.addrs[0], base64.StdEncoding.EncodeToString(e.origin.ca), cmp.Or(e.user, "token: "+token))
+`, server, base64.StdEncoding.EncodeToString(e.origin.ca), user)
 	return os.WriteFile(e.kubeconfig, []byte(text), 0o600)
 }
 

@@ -35,7 +35,10 @@ func scenarios() []scenario {
 	}
 	return append(all,
 		scenario{"users remove: comments, and # in values", "clients", 500, measureUsersRemove},
-		scenario{"users remove: stored credentials", "users", 300, measureUsersRemoveWithCredentials},
+		scenario{"users remove: stored credentials", "users", 300, withCredentials("users", "remove", "u0")},
+		scenario{"users remove: 30 grants each", "clients", 300, measureUsersRemoveWithGrants},
+		scenario{"clusters remove: stored credentials", "users", 300, withCredentials("clusters", "remove", "c1")},
+		scenario{"rbac: impersonated users", "users", 2000, measureRoles},
 		scenario{"requests beside quiet watches", "clusters", 10, measureQuietWatches},
 	)
 }

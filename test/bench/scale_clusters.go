@@ -111,13 +111,18 @@ func reportIdleCluster(ctx context.Context, e environment, out io.Writer) error 
 	return nil
 }
 
-// measureIdleClusters returns the CPU time of serve during idleTime, and its resident memory afterwards.
+// measureIdleClusters is [measureRest] for serve with n clusters.
 func measureIdleClusters(ctx context.Context, e environment, n int) (used time.Duration, resident int64, _ error) {
 	p, _, err := e.serveClusters(ctx, n)
 	if err != nil {
 		return 0, 0, err
 	}
 	defer p.stop()
+	return measureRest(ctx, p)
+}
+
+// measureRest returns the CPU time of a new process during idleTime, and its resident memory afterwards.
+func measureRest(ctx context.Context, p *proxy) (used time.Duration, resident int64, err error) {
 	pause(ctx, idleTime/3) // until the work of the start is done
 	used, err = cpuTimeDuring(p.pid, func() error {
 		pause(ctx, idleTime)

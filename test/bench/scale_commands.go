@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +12,7 @@ import (
 // runCommand runs kuberelay, and returns its CPU time. Its output must contain want.
 func (e environment) runCommand(ctx context.Context, want string, args ...string) (time.Duration, error) {
 	cmd := exec.CommandContext(ctx, e.kuberelay, args...)
-	cmd.Env = []string{"HOME=" + e.dir, "GOMAXPROCS=2"}
+	cmd.Env = append([]string{"HOME=" + e.dir, "GOMAXPROCS=2"}, e.variables...)
 	said, err := cmd.CombinedOutput()
 	if err != nil {
 		return 0, fmt.Errorf("kuberelay %s: %w: %.2000s", args[0], err, said)
@@ -23,7 +20,12 @@ func (e environment) runCommand(ctx context.Context, want string, args ...string
 	if !strings.Contains(string(said), want) {
 		return 0, fmt.Errorf("kuberelay %s did not print %q: %.2000s", args[0], want, said)
 	}
-	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
+	return usedBy(cmd), nil
+}
+
+// usedBy returns the CPU time of a command that has ended, with that of the programs that it has waited for.
+func usedBy(cmd *exec.Cmd) time.Duration {
+	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 }
 
 func checkOf(sized func(environment, int) installation) func(context.Context, environment, int) (time.Duration, error) {
@@ -44,27 +46,37 @@ func measureUsersRemove(ctx context.Context, e environment, clients int) (time.D
 	return e.runCommand(ctx, "leaver", "users", "remove", "leaver", "--config="+path)
 }
 
-// measureUsersRemoveWithCredentials removes one of several users, each of whom has a stored credential.
-func measureUsersRemoveWithCredentials(ctx context.Context, e environment, users int) (time.Duration, error) {
-	dir := filepath.Join(e.dir, "user-credentials", "c0")
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
-		return 0, err
-	}
-	file := filepath.Join(dir, "u$.kubeconfig")
-	for _, path := range numbered(users, file) {
-		if err := os.WriteFile(path, nil, 0o600); err != nil {
-			return 0, err
-		}
-	}
-	path, err := installation{
-		clusters: 1, rules: []string{readRule}, listeners: []string{tokenListener},
-		credentials: numbered(users, fmt.Sprintf("{name: u$, kubeconfig: {path: %q}}", file)),
-		clients:     numbered(users, "{name: u$, match: [{unixUser: u$}], grants: [{cluster: c0, credential: u$, policy: p}]}"),
-	}.save(e)
+// measureUsersRemoveWithGrants removes one of several clients, each of which has a grant for each of 30 clusters.
+func measureUsersRemoveWithGrants(ctx context.Context, e environment, clients int) (time.Duration, error) {
+	path, err := clientsWithSharedGrants(clients, 30).save(e)
 	if err != nil {
 		return 0, err
 	}
-	return e.runCommand(ctx, "u0.kubeconfig", "users", "remove", "u0", "--config="+path)
+	return e.runCommand(ctx, "Removed u1", "users", "remove", "u1", "--config="+path)
+}
+
+// measureRoles prints the roles for a cluster, as users add and clusters add do.
+func measureRoles(ctx context.Context, e environment, users int) (time.Duration, error) {
+	path, err := impersonatedUsers(users).save(e)
+	if err != nil {
+		return 0, err
+	}
+	return e.runCommand(ctx, "resourceNames", "rbac", "--impersonation=legacy", "--subject=User:kuberelay", "--config="+path)
+}
+
+// withCredentials measures a command that deletes the stored credential of the user u0, beside those of other users.
+func withCredentials(args ...string) func(context.Context, environment, int) (time.Duration, error) {
+	return func(ctx context.Context, e environment, users int) (time.Duration, error) {
+		team, err := e.usersWithCredentials(users, func(i int) string { return fmt.Sprintf("match: [{unixUser: u%d}]", i) })
+		if err != nil {
+			return 0, err
+		}
+		path, err := team.save(e)
+		if err != nil {
+			return 0, err
+		}
+		return e.runCommand(ctx, "u0.kubeconfig", append(args, "--config="+path)...)
+	}
 }
 
 // policyEdit changes a policy for n namespaces.
@@ -124,5 +136,7 @@ func (e environment) serveInstallation(ctx context.Context, n installation) (*pr
 	if err != nil {
 		return nil, err
 	}
-	return startProxy(ctx, announceServe, "", exec.CommandContext(ctx, e.kuberelay, "serve", "--config", path))
+	cmd := exec.CommandContext(ctx, e.kuberelay, "serve", "--config", path)
+	cmd.Env = append(cmd.Environ(), e.variables...)
+	return startProxy(ctx, announceServe, "", cmd)
 }

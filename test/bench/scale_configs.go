@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -57,10 +58,10 @@ func (n installation) save(e environment) (string, error) {
 	}
 	list("listeners", n.listeners...)
 	fmt.Fprintf(&text, "admin: {controlSocket: %q}\n%s", e.scaleSocket(), n.sections)
-	path := filepath.Join(e.dir, "scale.yaml")
-	return path, os.WriteFile(path, []byte(text.String()), 0o600)
+	return e.scaleConfig(), os.WriteFile(e.scaleConfig(), []byte(text.String()), 0o600)
 }
 
+func (e environment) scaleConfig() string { return filepath.Join(e.dir, "scale.yaml") }
 func (e environment) scaleSocket() string { return filepath.Join(e.dir, "scale.sock") }
 
 // team returns a client for the members of a group at an issuer.
@@ -127,4 +128,44 @@ func commentedClients(n int) installation {
 	})
 	clients = append(clients, "{name: leaver, match: [{unixUser: leaver}], grants: ["+plainGrant+"]}")
 	return installation{clusters: 1, rules: []string{readRule}, clients: clients, listeners: []string{tokenListener}}
+}
+
+// clientsWithSharedGrants has n clients, which share one list of grants for all clusters through an alias.
+func clientsWithSharedGrants(n, clusters int) installation {
+	grants := numbered(clusters, "{cluster: c$, credential: k, impersonate: {user: ci}, policy: p}")
+	clients := entries(n, func(i int) string { return fmt.Sprintf("{name: u%d, %s, grants: *all}", i, tokenMatch(i)) })
+	clients[0] = fmt.Sprintf("{name: u0, %s, grants: &all [%s]}", tokenMatch(0), strings.Join(grants, ", "))
+	return installation{clusters: clusters, rules: []string{readRule}, clients: clients, listeners: []string{tokenListener}}
+}
+
+// impersonatedUsers has n clients, each of which is impersonated under its own name and in a common group.
+func impersonatedUsers(n int) installation {
+	clients := entries(n, func(i int) string {
+		return fmt.Sprintf("{name: u%d, %s, grants: [{cluster: c0, credential: k, impersonate: {user: u%[1]d, groups: [dev]}, policy: p}]}",
+			i, tokenMatch(i))
+	})
+	return installation{clusters: 1, rules: []string{readRule}, clients: clients, listeners: []string{tokenListener}}
+}
+
+// usersWithCredentials stores a credential for each of n users of the cluster c1. match returns a client's
+// field match.
+func (e environment) usersWithCredentials(n int, match func(i int) string) (installation, error) {
+	dir := filepath.Join(e.dir, "user-credentials", "c1")
+	kubeconfig, err := os.ReadFile(e.kubeconfig)
+	if err := errors.Join(err, os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		return installation{}, err
+	}
+	file := filepath.Join(dir, "u$.kubeconfig")
+	for _, path := range numbered(n, file) {
+		if err := os.WriteFile(path, kubeconfig, 0o600); err != nil {
+			return installation{}, err
+		}
+	}
+	return installation{
+		clusters: 2, rules: []string{readRule}, listeners: []string{tokenListener},
+		credentials: numbered(n, fmt.Sprintf("{name: u$, kubeconfig: {path: %q}}", file)),
+		clients: entries(n, func(i int) string {
+			return fmt.Sprintf("{name: u%d, %s, grants: [{cluster: c1, credential: u%[1]d, policy: p}]}", i, match(i))
+		}),
+	}, nil
 }

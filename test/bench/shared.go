@@ -39,6 +39,7 @@ policies:
 - name: work
   rules:
   - {verbs: [get, list, watch, create, update], apiGroups: ["", apps], resources: [pods, pods/log, configmaps, deployments]}
+  - {verbs: [get], nonResourceURLs: [/version, /api, /api/*, /apis, /apis/*]}
 listeners:
 - {name: local, address: "127.0.0.1:0", mode: shared, cluster: bench, identify: [uid]}
 %slog: {format: json}

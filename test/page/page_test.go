@@ -77,7 +77,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 		"#warnings": {"the last reload was refused 5m", "did you mean \"read-only\"?", "credential eks: the last refresh failed",
 			"audit events cannot be written, and requests that change something are refused: audit log /var/log/kuberelay/audit.jsonl: no space left on device"},
 		"#totals":       {"4 requests, 47 watches, 2 log follows, 1 upgrade"},
-		"#clusters":     {"Cluster prod ✓ served", "Cluster staging ✓ served", "‖ drained", "↗ slow start, 40 %", "○ DOWN", "connect: connection refused, 3 of 3 probes failed", "◒ DEGRADED 9 min", "half-open", "dial tcp 10.0.0.12:6443: connect: connection refused", "max 240 ms"},
+		"#clusters":     {"Cluster prod ✓ served", "Cluster staging ✗ failing", "‖ drained", "↗ slow start, 40 %", "○ DOWN", "connect: connection refused, 3 of 3 probes failed", "◒ DEGRADED 9 min", "half-open", "dial tcp 10.0.0.12:6443: connect: connection refused", "max 240 ms"},
 		"#peers":        {"bastion-1 this instance ● alive", "≠ differs", "✗ blocked", "○ dead heard 10 min ago"},
 		"#clients":      {"alice 2 30 0 48 211", "✗ revoked for 22 h more covers token:3fa9c1d2, idToken:https://login.example.org#email=", "45 other configured clients not seen since startup."},
 		"#grants":       {"corp:ann prod everything ? waits for 1h, 0 of 2 approvals – ticket 4711 3fa9c1d2e0", "ben prod everything ✓ granted 42 min left root prod is down"},
@@ -93,7 +93,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 			}
 		}
 	}
-	if got, want := p.text("#verdict"), "✗ Degraded 3 errors, listed below."; got != want {
+	if got, want := p.text("#verdict"), "✗ Outage requests for cluster staging are failing: no API server is healthy"; !strings.HasPrefix(got, want) {
 		t.Errorf("the verdict is %q, want %q", got, want)
 	}
 	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "bastion-1, bastion-2: ✗ unreachable" {

@@ -41,7 +41,10 @@ func TestThePageShowsFailingRequests(t *testing.T) {
 	s.Clusters[0].Failing, s.Clusters[0].Upstreams[0].Source = true, admin.SourceFlag
 	p := chromium.open(t, startRelay(t, s).base, desk)
 	p.await(shown)
-	p.shows(map[string]string{"#verdict": "✗ Degraded requests for cluster prod failed", "#clusters .id + small": "configured"})
+	p.shows(map[string]string{
+		"#verdict":              "✗ Degraded requests for cluster prod failed or were throttled within the last two minutes.",
+		"#clusters .id + small": "configured",
+	})
 	p.warnsOf("Error: requests for cluster prod failed")
 	p.screenshot("degraded")
 }
@@ -57,7 +60,7 @@ func TestThePageTicksNoClusterInAnOutage(t *testing.T) {
 	p.await(shown)
 	p.shows(map[string]string{
 		"#verdict":                "✗ Outage requests for cluster prod are failing: cluster prod refuses the credential ann.",
-		"#clusters h2":            "✗ failing",
+		"#clusters h2 .tag":       "✗ failing",
 		"#warnings li.error code": "kuberelay renew --kubeconfig=KUBECONFIG",
 	})
 	var backgrounds []string

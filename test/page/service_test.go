@@ -204,6 +204,7 @@ func TestProblemsComeFirstAmongManyClusters(t *testing.T) {
 	for i := range s.Clusters {
 		s.Clusters[i].Ready, s.Clusters[i].Reason = false, "down"
 	}
+	s.Clusters[299].Reason = "unreachable"
 	r.set(s)
 	p.await("document.getElementById('found').textContent.includes('300 with a problem') && document.activeElement.id === 'more'")
 	p.shows(map[string]string{"#verdict": "✗ Not serving cluster site-000: down; cluster site-001: down; cluster site-002: down; and 297 other clusters."})

@@ -38,14 +38,16 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		fmt.Fprintf(&b, "configuration %s, loaded %s ago\n", message.OneLine(c.File), age(c.LoadedAt, now))
 	}
 	writeRecording(&b, s.Recording)
+	for _, c := range s.Clusters {
+		if c.Ready && c.Outage != "" { // otherwise a problem says the same
+			fmt.Fprintf(&b, "Requests for cluster %s are failing: %s.\n", message.OneLine(c.Name), message.OneLine(c.Outage))
+		}
+	}
 	writeProblems(&b, diagnosis.Problems(s, now), wide)
 	summary := b.String()
 	b.Reset()
 	writeTable(&b, upstreamHeading(s), upstreamRows(s, now))
 	for _, c := range s.Clusters {
-		if c.Ready && c.Outage != "" { // otherwise a problem says the same
-			fmt.Fprintf(&b, "Requests for cluster %s are failing: %s.\n", message.OneLine(c.Name), message.OneLine(c.Outage))
-		}
 		if c.Failover != "" {
 			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
 		}
@@ -80,7 +82,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	return summary + withoutRepeats(s, summary).Replace(b.String())
 }
 
-// writeProblems writes each problem with its remedy. Unless all is true, it shortens a long list.
+// writeProblems writes each problem, and a remedy after the last of those that share it. Unless all is true, it shortens a long list.
 func writeProblems(b *strings.Builder, problems []diagnosis.Problem, all bool) {
 	for i, p := range problems {
 		if i == 0 {
@@ -89,7 +91,10 @@ func writeProblems(b *strings.Builder, problems []diagnosis.Problem, all bool) {
 			fmt.Fprintf(b, "(%d problems; -o wide lists the other %d)\n", len(problems), len(problems)-i)
 			return
 		}
-		fmt.Fprintf(b, "%s: %s\n  → %s\n", strings.ToUpper(p.Severity), strings.ReplaceAll(p.Cause, "\n", "\n  "), p.Remedy)
+		fmt.Fprintf(b, "%s: %s\n", strings.ToUpper(p.Severity), strings.ReplaceAll(p.Cause, "\n", "\n  "))
+		if next := i + 1; next == len(problems) || next == summaryRows && !all || problems[next].Remedy != p.Remedy {
+			fmt.Fprintf(b, "  → %s\n", p.Remedy)
+		}
 	}
 }
 

@@ -128,7 +128,6 @@ func TestStatusTable(t *testing.T) {
 		`configuration /k.yaml, loaded 0s ago
 
 ERROR: a part of the process is stuck, so its status may be out of date: gossip (hooks) has not moved for 14s
-  → unless a watchdog does so, restart kuberelay
 ERROR: a part of the process is stuck, so its status may be out of date: reload has not moved for 60s
   → unless a watchdog does so, restart kuberelay
 ERROR: the state file /s cannot be used: read-only file system

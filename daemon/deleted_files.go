@@ -2,8 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -121,13 +119,12 @@ func (f *files) failing(log *admin.AuditStatus) []admin.FileStatus {
 	})
 }
 
-// brokenSockets returns an error while requests cannot arrive at a listener's Unix socket.
-func (f *files) brokenSockets() error {
-	var errs []error
+// brokenSockets returns the Unix sockets of listeners at which requests cannot arrive.
+func (f *files) brokenSockets() (broken []filestate.Report) {
 	for _, r := range f.keeper.Reports() {
 		if r.What == frontend.Socket && r.Err != nil {
-			errs = append(errs, fmt.Errorf("socket %s: %w", r.Path, r.Err))
+			broken = append(broken, r)
 		}
 	}
-	return errors.Join(errs...)
+	return broken
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // Ready returns nil if a load balancer should send the clients of every cluster to this host. Each
@@ -71,10 +72,16 @@ func (r readyCheck) err(clusters ...*cluster.Cluster) error {
 
 // hostFailure returns what keeps this host from serving any cluster, or nil.
 func (d *Daemon) hostFailure(g *generation) error {
+	if d.host.peers.IsRemoved() {
+		return peering.ErrRemoved
+	}
+	return d.auditFailure(g)
+}
+
+// auditFailure returns an error if requests are refused because the audit log cannot be written.
+func (d *Daemon) auditFailure(g *generation) error {
 	isShared := func(l config.Listener) bool { return l.Mode == config.Shared }
 	switch {
-	case d.host.peers.IsRemoved():
-		return peering.ErrRemoved
 	case d.faults.Stalled()[stuckAudit]:
 		return errors.New("the audit log's disk does not respond")
 	case g.audit.Blocks() && slices.ContainsFunc(g.config.Listeners, isShared):
@@ -86,38 +93,48 @@ func (d *Daemon) hostFailure(g *generation) error {
 // hostState reports, for [admin.Metrics.Host], which clusters this host can serve and whether it is
 // drained. It ignores the health of the API servers, which has its own metrics.
 func (d *Daemon) hostState() (able map[string]bool, drained bool) {
-	able = make(map[string]bool)
-	for cluster, clients := range d.clientsByCluster() {
-		able[cluster] = clients.Err == nil
+	g := d.current.Load()
+	failure := d.hostFailure(g)
+	state := d.clients.readiness(g, d.files.brokenSockets())
+	able = make(map[string]bool, len(g.clusters))
+	for _, c := range g.clusters {
+		name := c.Config().Name
+		able[name] = failure == nil && state.Err(name) == nil
 	}
 	return able, !d.host.drainedSince().IsZero()
 }
 
-// clientsByCluster returns what this host knows about the clients of each cluster.
+// clientsByCluster returns what this host knows about the clients of each cluster. Unlike hostState, it ignores what
+// only sends clients elsewhere: a removed host still serves those that arrive.
 func (d *Daemon) clientsByCluster() map[string]diagnosis.Clients {
 	g := d.current.Load()
-	failure := d.hostFailure(g)
+	failure := d.auditFailure(g)
 	state := d.clients.readiness(g, d.files.brokenSockets())
 	all := make(map[string]diagnosis.Clients, len(g.clusters))
 	for _, c := range g.clusters {
 		name := c.Config().Name
-		all[name] = diagnosis.Clients{Err: errors.Join(failure, state.Err(name)), ShareKubeconfig: state.AllUseKubeconfig(name)}
+		all[name] = diagnosis.Clients{Err: errors.Join(failure, state.OutageErr(name)), ShareKubeconfig: state.AllUseKubeconfig(name)}
 	}
 	return all
 }
 
 // readiness collects the state that decides which clients this host can serve.
-func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
+func (cs *clients) readiness(g *generation, brokenSockets []filestate.Report) *readiness.Host {
 	now := time.Now()
 	access := cs.access.Load()
 	h := &readiness.Host{
-		Config: g.config, GrantIndex: g.grantIndex, Now: now, Sockets: sockets,
+		Config: g.config, GrantIndex: g.grantIndex, Now: now,
 		Revoked:       func(client string) bool { return access.RevocationOf(client, now) != "" },
 		CredentialErr: func(grant *config.Grant) error { return cs.grantFailure(g, grant) },
 	}
+	for _, r := range brokenSockets {
+		h.Sockets = errors.Join(h.Sockets, fmt.Errorf("socket %s: %w", r.Path, r.Err))
+	}
 	for _, l := range g.listeners {
 		expires, _ := l.Expiries()
-		h.AddListener(&readiness.Listener{Config: l.Config(), Addr: l.Addr(), Expires: expires.Expires})
+		addr := l.Addr()
+		broken := addr != nil && slices.ContainsFunc(brokenSockets, func(r filestate.Report) bool { return r.Path == addr.String() })
+		h.AddListener(&readiness.Listener{Config: l.Config(), Addr: addr, Expires: expires.Expires, Broken: broken})
 	}
 	for _, issuer := range access.Directory.Issuers() {
 		if s := issuer.State(); s.Keys == 0 {

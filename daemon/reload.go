@@ -61,8 +61,9 @@ var (
 	errNoFile   = errors.New("no configuration file to load: kuberelay was started with flags")
 )
 
-// reloadTimeout is how long a reload may take, as disks may be slow.
-const reloadTimeout = 20 * time.Second
+// reloadTimeout is how long a reload may take, as disks may be slow. It covers two lookups of all Unix users in
+// a directory that hangs, which take 12 s each.
+const reloadTimeout = 25 * time.Second
 
 // reloadAndAudit implements [Daemon.Reload].
 func (r *reloader) reloadAndAudit(ctx context.Context) (changed []string, err error) {

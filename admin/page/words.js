@@ -85,7 +85,7 @@ export function expiry(date, now) {
 }
 
 // command matches the commands that messages name, with their flags. Other words may follow "kuberelay" in a sentence.
-const command = /\b(kubeadm certs renew all|kuberelay (?:hosts \w+|check|doctor|drain|rbac|reload|renew|requests|status)\b(?: --undo \S+| --[\w=-]+)*)/;
+const command = /\b(kubeadm certs renew all|kuberelay (?:hosts (?:remove|undrain|update)|check|doctor|drain|rbac|reload|renew|requests|status)\b(?: --undo \S+| --[\w=-]+)*)/;
 
 // withCode splits a text into parts for fill in dom.js, and sets its commands as code.
 export function withCode(text) {

@@ -24,7 +24,8 @@ const (
 	waitForIt        = "wait: kuberelay uses it again once it is ready"
 	compareServers   = "compare the API servers' authentication flags, service account keys, client CAs and clocks"
 	renewKubeconfig  = "renew the credential in the cluster's kubeconfig, or log in again"
-	renewAsOperator  = "renew the credential: replace its file, or if init wrote it, run kuberelay renew --kubeconfig=KUBECONFIG"
+	renewAsOperator  = "renew the credential: replace its file, or if init wrote it, run kuberelay renew --kubeconfig=KUBECONFIG " +
+		"with a cluster administrator's kubeconfig, on the host with the CA key"
 	repairKubeconfig = "renew the credential in the cluster's kubeconfig, or repair its exec plugin; kuberelay doctor shows the error"
 	logInAgain       = "log in again, or repair the kubeconfig's user, and then send a request; its 503 has the details"
 	repairCredential = "restore its file, or repair its exec plugin or the credential that requests it; kuberelay doctor shows the error"

@@ -129,7 +129,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	servers = slices.Concat(servers, more, unlisted)
 	unverified := d.verify(s, servers)
 	for _, target := range servers {
-		if target.advertised {
+		if target.advertised || target.named && len(s.lookup.Advertised) > 0 { // the named servers come later
 			s.lookup.Advertised = append(s.lookup.Advertised, target.id)
 		}
 	}

@@ -101,7 +101,7 @@ func TestRead(t *testing.T) {
 }
 
 func TestTheReplyIsFoundAmongALoginsOutput(t *testing.T) {
-	want := Reply{"b", stateOf("ab", "c")}
+	want := Reply{Host: "b", State: stateOf("ab", "c")}
 	output := "Welcome\n" + replyPrefix + "{\n" + replyPrefix + `{"updates":[{"id":"x"}]}` + "\n$ " + string(want.Encode()) + "Bye\n"
 	if got, found := FindReply([]byte(output)); !found || !cmp.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
@@ -112,7 +112,7 @@ func TestTheReplyIsFoundAmongALoginsOutput(t *testing.T) {
 }
 
 func FuzzFindReply(f *testing.F) {
-	f.Add(Reply{"b", stateOf("ab", "c")}.Encode())
+	f.Add(Reply{Host: "b", State: stateOf("ab", "c")}.Encode())
 	f.Fuzz(func(t *testing.T, output []byte) {
 		r, _ := FindReply(output)
 		merged := stateOf("a", "b").Merge([]History{r.History})

@@ -17,6 +17,8 @@ const replyPrefix = "kuberelay updates: "
 type Reply struct {
 	// Host is the name in the host's host file.
 	Host string `json:"host"`
+	// HasKey is true if the host has a CA key.
+	HasKey bool `json:"hasKey,omitempty"`
 	State
 }
 

@@ -82,6 +82,10 @@ func (u *Update) ask(ctx context.Context, p config.HostPeer) (history.Reply, err
 	case found && reply.Host != p.Name:
 		return history.Reply{}, remoteError{fmt.Errorf("ssh leads to the host %q: check --ssh, DNS, and the name in that machine's host.yaml", reply.Host)}
 	case found:
+		if reply.HasKey {
+			u.warn(fmt.Sprintf("%s also has %s: keep it on one host, because an update from either undoes the other's unsent changes",
+				p.Name, authority.KeyFile))
+		}
 		return reply, nil
 	case output.contains(notABundle):
 		u.warn(p.Name + " runs an earlier release, which cannot refuse an older configuration: upgrade it")
@@ -106,7 +110,7 @@ func (u *Update) refusal(own history.State, ahead []history.Reply) error {
 		"If a host above was removed or stolen, it must not get the CA key: run kuberelay hosts remove HOST%[1]s here, and try again.\n",
 		u.ConfigFlag)
 	key := message.ShellWord(filepath.Join(filepath.Dir(u.Own.Path), authority.KeyFile))
-	getKey, flags := "Unless it has "+key+", move that file there.", u.ConfigFlag
+	getKey, flags := "Move "+key+" there, so that only that host has it.", u.ConfigFlag
 	if u.NewAuthority { // this host's key does not belong to the other host's CA
 		getKey = "Unless that is this host, delete " + key + " here, and run there: kuberelay renew --new-authority" + u.ConfigFlag
 		flags = " --new-authority" + flags

@@ -197,6 +197,12 @@ func TestUpdate(t *testing.T) {
 			func(in *installation) { in.onAsk = replying(map[string]string{"b": "a", "c": "ab"}) },
 			nil, "backup:\n  c: last update 2000-01-01 00:00 UTC\nFirst .*must not get the CA key.*one of them that you trust.*add --force here", 0,
 		},
+		"a second CA key is reported": {
+			func(in *installation) {
+				in.onAsk = onlyC(Output{Stdout: history.Reply{Host: "c", HasKey: true}.Encode()}, nil)
+			},
+			sent{toB, toC}, "warning: c also has authority.key", time.Second,
+		},
 		"the key of a new CA is not moved": {
 			func(in *installation) { in.NewAuthority, in.onAsk = true, replying(map[string]string{"c": "ab"}) },
 			nil, "delete authority.key here, and run there: kuberelay renew --new-authority\n[^\n]*hosts update --new-authority\n", 0,

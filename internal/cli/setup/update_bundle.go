@@ -122,6 +122,7 @@ func ReplyToQuestion(ctx context.Context, configPath string) (reply history.Repl
 	}
 	err = withHostFiles(ctx, configPath, func(f hostFiles) error {
 		reply.Host = f.cfg.Host.Name
+		reply.HasKey = !authority.LacksKey(filepath.Dir(configPath))
 		reply.State, warnings = f.state()
 		return nil
 	})

@@ -90,7 +90,7 @@ func (c *Cluster) failoverFacts(adjust func(*member, *endpoints.Address)) (f end
 			Avoided: m.onStandby(), Responded: m.worked.Load() || m.responded.Load(), Proxied: m.proxy != nil,
 		}
 		adjust(m, &a)
-		if m.isAmong(advertised) {
+		if m.isAmong(advertised) || len(advertised) > 0 && m.source == admin.SourceFlag {
 			lookup.Advertised = append(lookup.Advertised, server)
 		}
 		if m.relayed() {

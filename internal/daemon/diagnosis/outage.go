@@ -34,6 +34,9 @@ func Outage(c admin.ClusterStatus, credentials []admin.CredentialStatus, clients
 	}
 	for _, credential := range credentials {
 		if clients.ShareKubeconfig && credential.Cluster == c.Name && failsRequests(credential, c) {
+			if credential.Refused && c.ViaHosts && len(c.Upstreams) > 0 { // only a host's reason tells what to do
+				return "the kuberelay hosts refuse the kubeconfig's credential " + mainReason(c)
+			}
 			problem, _, _ := strings.Cut(credential.Error, "; ")
 			return "the kubeconfig's credential: " + problem
 		}
@@ -54,10 +57,7 @@ func failsRequests(credential admin.CredentialStatus, c admin.ClusterStatus) boo
 func unhealthy(c admin.ClusterStatus) string {
 	noun := hosts.UpstreamNoun(c.ViaHosts)
 	if lastResortState(c) != "" {
-		main := mainCause(c)
-		i := slices.IndexFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return causeOf(u) == main })
-		u := c.Upstreams[max(i, 0)]
-		return fmt.Sprintf("no %s is healthy (%s: %s)", noun, u.ID, cmp.Or(u.Reason, u.State))
+		return "no " + noun + " is healthy " + mainReason(c)
 	}
 	// A circuit breaker stays half-open until the next request, so it proves nothing without recent failures.
 	works := func(u admin.UpstreamStatus) bool { return mayServe(u) && !breakerIsOpen(u) }
@@ -65,4 +65,10 @@ func unhealthy(c admin.ClusterStatus) string {
 		return "each " + noun + " that passes its health checks fails requests"
 	}
 	return ""
+}
+
+// mainReason names an upstream with the [mainCause] and its reason, in parentheses. The cluster must have one.
+func mainReason(c admin.ClusterStatus) string {
+	u := c.Upstreams[max(slices.Index(causesOf(c), mainCause(c)), 0)]
+	return fmt.Sprintf("(%s: %s)", u.ID, cmp.Or(u.Reason, u.State))
 }

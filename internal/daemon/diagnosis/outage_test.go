@@ -21,6 +21,8 @@ func TestTheOutageOfACluster(t *testing.T) {
 	}
 	ready, etcd := upstream("READY", cause.None), upstream("DEGRADED", cause.Etcd)
 	anonymous, open := upstream("MISCONFIGURED", cause.ProbedAnonymously), admin.UpstreamStatus{State: "READY", Breaker: "open"}
+	ofHosts := with(upstream("MISCONFIGURED", cause.Unauthorized))
+	ofHosts.ViaHosts = true
 	sharing := Clients{ShareKubeconfig: true}
 	hostErr := errors.Join(errors.New("cluster prod: no keys"), errors.New("no disk"))
 
@@ -34,6 +36,7 @@ func TestTheOutageOfACluster(t *testing.T) {
 		"no usable upstream":       {admin.ClusterStatus{Reason: "down"}, cause.None, Clients{Err: hostErr}, "down"},
 		"the host cannot serve":    {with(ready), cause.None, Clients{Err: hostErr}, "no keys; no disk"},
 		"the only credential":      {with(anonymous), cause.CredentialRefused, sharing, "the kubeconfig's credential: fails"},
+		"the hosts refuse it":      {ofHosts, cause.CredentialRefused, sharing, "the kuberelay hosts refuse the kubeconfig's credential (a: unauthorized)"},
 		"a client has its own":     {with(anonymous), cause.CredentialRefused, Clients{}, ""},
 		"an idle proxy's plugin":   {with(ready), cause.KubeconfigUntried, sharing, ""},
 		"an expired credential":    {with(anonymous), cause.KubeconfigExpired, sharing, "the kubeconfig's credential: fails"},
@@ -46,7 +49,7 @@ func TestTheOutageOfACluster(t *testing.T) {
 	} {
 		credentials := []admin.CredentialStatus{
 			{Cluster: "staging", Cause: string(cause.CredentialRefused)},
-			{Cluster: "prod", Cause: string(c.credential), Error: "fails; with an effect"},
+			{Cluster: "prod", Cause: string(c.credential), Error: "fails; with an effect", Refused: c.credential == cause.CredentialRefused},
 		}
 		if got := Outage(c.cluster, credentials, c.clients); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

@@ -17,6 +17,7 @@ type Listener struct {
 	Config  config.Listener
 	Addr    net.Addr  // the bound address; nil before the listener is open
 	Expires time.Time // when its certificate expires; zero without TLS
+	Broken  bool      // it is one of [Host.Sockets]
 }
 
 // onNetwork reports whether clients of other machines arrive at the listener. At a loopback address,
@@ -33,6 +34,7 @@ func (l *Listener) onNetwork() bool {
 type listenerSet struct {
 	exists       bool
 	needsNoGrant bool              // one of them is not shared
+	works        bool              // clients can connect to one of them
 	passes       bool              // one of them leaves the credential to its clients
 	methods      []identify.Method // that any of them accepts
 	expired      error             // names those whose certificate has expired
@@ -41,6 +43,7 @@ type listenerSet struct {
 func (s listenerSet) union(other listenerSet) listenerSet {
 	s.exists = s.exists || other.exists
 	s.needsNoGrant = s.needsNoGrant || other.needsNoGrant
+	s.works = s.works || other.works
 	s.passes = s.passes || other.passes
 	if other.expired != nil {
 		s.expired = errors.Join(s.expired, other.expired)
@@ -89,6 +92,7 @@ func (h *Host) AddListener(l *Listener) {
 	if h.expired(l.Expires) {
 		set.expired = fmt.Errorf("the certificate of listener %s has expired", l.Config.Name)
 	}
+	set.works = set.expired == nil && !l.Broken
 	h.allListeners.add(l.Config.Cluster, set)
 	if l.onNetwork() {
 		h.networkListeners.add(l.Config.Cluster, set)
@@ -98,11 +102,12 @@ func (h *Host) AddListener(l *Listener) {
 // OnNetwork reports whether a cluster's clients can reach the host from other machines.
 func (h *Host) OnNetwork(cluster string) bool { return h.networkListeners.preferred(cluster).exists }
 
-// listenersErr returns why clients cannot arrive at a cluster's listeners, or nil. Local listeners count only if
-// there is no network listener.
-func (h *Host) listenersErr(cluster string) error {
+// listenersErr returns why clients cannot arrive at some of a cluster's listeners, or nil. It also reports whether they
+// can at another. Local listeners count only if there is no network listener.
+func (h *Host) listenersErr(cluster string) (anotherWorks bool, _ error) {
 	if network := h.networkListeners.preferred(cluster); network.exists {
-		return network.expired
+		return network.works, network.expired
 	}
-	return errors.Join(h.Sockets, h.allListeners.preferred(cluster).expired)
+	local := h.allListeners.preferred(cluster)
+	return local.works, errors.Join(h.Sockets, local.expired)
 }

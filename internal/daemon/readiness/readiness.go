@@ -37,7 +37,16 @@ type Host struct {
 
 // Err returns why a load balancer should send no clients of a cluster to the host, or nil.
 func (h *Host) Err(cluster string) error {
-	return errors.Join(h.listenersErr(cluster), errors.Join(h.Grants(cluster).causes...))
+	_, err := h.listenersErr(cluster)
+	return errors.Join(err, errors.Join(h.Grants(cluster).causes...))
+}
+
+// OutageErr is like [Host.Err], but ignores a broken listener while another one serves the cluster.
+func (h *Host) OutageErr(cluster string) error {
+	if anotherWorks, _ := h.listenersErr(cluster); anotherWorks {
+		return errors.Join(h.Grants(cluster).causes...)
+	}
+	return h.Err(cluster)
 }
 
 // AllUseKubeconfig reports whether a cluster has no client whose requests get another credential than that of its

@@ -156,3 +156,24 @@ func TestTheCausesOfManyClientsAreCutShort(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestABrokenListenerIsAnOutageOnlyWithoutAnother(t *testing.T) {
+	for name, c := range map[string]struct {
+		listeners []Listener
+		outage    bool
+	}{
+		"one of two certificates":  {[]Listener{{Addr: &net.TCPAddr{}, Expires: time.Unix(1, 0)}, {Addr: &net.TCPAddr{}}}, false},
+		"the one on the network":   {[]Listener{{Addr: &net.TCPAddr{}, Expires: time.Unix(1, 0)}, {Addr: loopback}}, true},
+		"another cluster's socket": {[]Listener{{Addr: &net.UnixAddr{}}}, false},
+		"its own socket":           {[]Listener{{Addr: &net.UnixAddr{}, Broken: true}}, true},
+	} {
+		h := &Host{Now: time.Now(), Sockets: errors.New("a socket is gone")}
+		for _, l := range c.listeners {
+			l.Config = config.Listener{Cluster: "prod", Mode: config.Single}
+			h.AddListener(&l)
+		}
+		if err := h.OutageErr("prod"); h.Err("prod") == nil || (err != nil) != c.outage {
+			t.Errorf("%s: not ready: %v; outage: %v", name, h.Err("prod"), err)
+		}
+	}
+}

@@ -80,6 +80,9 @@ func (f Failover) Verdict() Verdict {
 		v.Available = true
 	case working > 1 && f.Discovery == Hosts && !f.onlyOneIsLeft():
 		v.Line = fmt.Sprintf("failover between %d kuberelay hosts", working)
+		if servers == 1 {
+			v.Line = fmt.Sprintf("failover between %d addresses, unless they lead to the same kuberelay host", working)
+		}
 		v.Available = true
 	case named > 1 && !f.onlyOneIsLeft():
 		v.Line = fmt.Sprintf("failover between %d addresses", working)
@@ -113,7 +116,7 @@ func (f Failover) ArePrivate() bool {
 func (f Failover) IsAlias(a Address) bool {
 	reached := func(other Address) bool {
 		if f.Discovery == Hosts { // a firewall may let this machine reach only their shared name
-			return other.works() || other.Responded
+			return other.works()
 		}
 		return f.expects(other)
 	}
@@ -127,10 +130,10 @@ func (f Failover) workingListed() int {
 }
 
 // onlyOneIsLeft reports whether all working addresses lead to one listed server. That is not known while the other
-// API servers have never responded at their listed addresses, because the operator may have named their public ones.
+// servers have never responded at their listed addresses, because a load balancer or a public address may reach them.
 func (f Failover) onlyOneIsLeft() bool {
 	lost := f.count(func(a Address) bool { return f.lists(a) && !a.works() && (a.Responded || !a.Discovered) })
-	return f.workingListed() == 1 && (lost > 0 || f.Discovery == Hosts)
+	return f.workingListed() == 1 && lost > 0
 }
 
 // Cause returns the cause whose remedy applies if no address works, or a server is lost.

@@ -44,9 +44,13 @@ func TestTheVerdictOnFailover(t *testing.T) {
 		},
 		"two hosts and their shared name": {Failover{Discovery: Hosts, Listed: nodes, Addresses: addresses{own, a, b}}, "failover between 2 kuberelay hosts", false},
 		"the last host behind it": {
-			Failover{Discovery: Hosts, Listed: nodes, Addresses: addresses{own, a, with(b, cause.ClosedPort)}}, "1 of 2 kuberelay hosts", true,
+			Failover{Discovery: Hosts, Listed: nodes, Addresses: addresses{own, a, {ID: "b", Discovered: true, Responded: true, Cause: cause.ClosedPort}}},
+			"1 of 2 kuberelay hosts", true,
 		},
-		"the only host behind it": {Failover{Discovery: Hosts, Listed: nodes[:1], Addresses: addresses{own, a}}, "no other kuberelay host", false},
+		"a host that only the shared name may reach": {
+			Failover{Discovery: Hosts, Listed: nodes, Addresses: addresses{own, a, with(b, cause.ConnectTimeout)}}, "failover between 2 addresses, unless", true,
+		},
+		"the only host behind it": {Failover{Discovery: Hosts, Listed: nodes[:1], Addresses: addresses{own, a}}, "failover between 2 addresses, unless", false},
 		"only the shared name is reachable": {
 			Failover{Discovery: Hosts, Listed: nodes, Addresses: addresses{own, with(a, cause.NoRoute), with(b, cause.NoRoute)}}, "1 of 3 kuberelay hosts", true,
 		},

@@ -14,7 +14,8 @@ type Lookup struct {
 	PrimaryListed    bool // as in [Failover]
 	// ViaHosts is true if the kubeconfig, or a response, shows that the upstreams are kuberelay hosts.
 	ViaHosts bool
-	// Advertised are the addresses of the upstreams that are in the list of kuberelay hosts. A shared name is not.
+	// Advertised are the addresses of the upstreams that are in the list of kuberelay hosts, or that the user has added
+	// to that list. A shared name is neither.
 	Advertised []string
 }
 

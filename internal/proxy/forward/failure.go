@@ -116,6 +116,8 @@ func unavailableMessage(cause error, states string) string {
 		return text
 	case errors.Is(cause, ErrNoUpstream), strings.Contains(states, rootCause):
 		return states
+	case errors.As(cause, new(httpclient.DeclinedError)): // the states have the cause of that
+		return states + "; " + text
 	}
 	return text + "; " + states
 }

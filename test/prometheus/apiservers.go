@@ -36,6 +36,19 @@ func startAPIServers(t testing.TB, n int) (servers apiServers) {
 	return servers
 }
 
+// startRefusingServer starts the API server of another cluster, which passes health checks only without a credential.
+// It returns the path of a kubeconfig.
+func startRefusingServer(t testing.TB) string {
+	s := fakeapi.New(t, fakeapi.Options{})
+	s.RequireToken("another")
+	s.Handle("/readyz", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			fakeapi.Unauthorized().ServeHTTP(w, r)
+		}
+	}))
+	return s.Kubeconfig("check")
+}
+
 // servePods answers with an empty list, or with a watch that stays open.
 func servePods(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")

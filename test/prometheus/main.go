@@ -69,7 +69,7 @@ func checkRules(ctx context.Context, t testing.TB, kuberelay string) error {
 		return err
 	}
 	servers := startAPIServers(t, 3)
-	relays, err := startRelays(ctx, kuberelay, dir, servers)
+	relays, err := startRelays(ctx, kuberelay, dir, servers, startRefusingServer(t))
 	defer func() {
 		for _, r := range relays {
 			r.stop()

@@ -36,7 +36,7 @@ type relay struct {
 
 // startRelays starts two that are peers. What was started is returned also
 // along with an error.
-func startRelays(ctx context.Context, binary, dir string, servers apiServers) (relays []*relay, err error) {
+func startRelays(ctx context.Context, binary, dir string, servers apiServers, refused string) (relays []*relay, err error) {
 	key := make([]byte, 32)
 	if _, err := rand.Read(key); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func startRelays(ctx context.Context, binary, dir string, servers apiServers) (r
 		if err := os.WriteFile(filepath.Join(own, "gossip.key"), key, 0o600); err != nil {
 			return relays, err
 		}
-		r, err := startRelay(ctx, name, binary, own, peer, servers)
+		r, err := startRelay(ctx, name, binary, own, peer, servers, refused)
 		if err != nil {
 			return relays, fmt.Errorf("%s instance: %w", name, err)
 		}
@@ -59,7 +59,7 @@ func startRelays(ctx context.Context, binary, dir string, servers apiServers) (r
 	return relays, nil
 }
 
-func startRelay(ctx context.Context, name, binary, dir, peer string, servers apiServers) (*relay, error) {
+func startRelay(ctx context.Context, name, binary, dir, peer string, servers apiServers, refused string) (*relay, error) {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func startRelay(ctx context.Context, name, binary, dir, peer string, servers api
 			return nil, err
 		}
 	}
-	if err := r.writeFiles(dir, peer, servers); err != nil {
+	if err := r.writeFiles(dir, peer, servers, refused); err != nil {
 		return nil, err
 	}
 	if r.process, err = start(ctx, binary, "serve", "--config="+r.config); err != nil {
@@ -91,7 +91,7 @@ func startRelay(ctx context.Context, name, binary, dir, peer string, servers api
 }
 
 // writeFiles writes the configuration and what it refers to.
-func (r *relay) writeFiles(dir, peer string, servers apiServers) error {
+func (r *relay) writeFiles(dir, peer string, servers apiServers, refused string) error {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	plugin := fmt.Sprintf(`#!/bin/sh
 echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"check","expirationTimestamp":%q}}'
@@ -99,7 +99,7 @@ echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","s
 	// The certificate is its own authority. It is also the certificate of the node's relay, so
 	// the relays of two nodes refuse each other.
 	expiry := time.Now().Add(29 * 24 * time.Hour)
-	pair := pki.NewAuthority("check", pki.Hosts("127.0.0.1"), pki.Relay(r.name), pki.Until(expiry))
+	pair := pki.NewAuthority("check", pki.Hosts("127.0.0.1"), pki.Relay(r.name), pki.From(expiry.AddDate(-1, 0, 0)), pki.Until(expiry))
 	for name, text := range map[string]string{
 		"tls.crt": string(pair.PEM),
 		"tls.key": string(pair.KeyPEM),
@@ -116,6 +116,7 @@ echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","s
 kind: Configuration
 clusters:
 - {name: prod, kubeconfig: {path: %q}, servers: [%s], discovery: {mode: none}}
+- {name: refused, kubeconfig: {path: %q}, discovery: {mode: none}}
 credentials:
 - {name: file, tokenFile: %q}
 - {name: hourly, tokenFile: %q}
@@ -137,7 +138,7 @@ gossip: {bindAddress: %q, nodeName: %s, peers: [%s], secretKeyFiles: [%q], relay
 gracePeriod: 1s
 clients:
 - {name: job, match: [{oidc: {issuer: "https://127.0.0.1:1", audience: kuberelay, value: job}}]}
-`, servers[0].Kubeconfig("check"), servers.others(), in("token"), in("hourly"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.passthrough, r.admin, in("admin.sock"), in("audit.jsonl"), in("sessions"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
+`, servers[0].Kubeconfig("check"), servers.others(), refused, in("token"), in("hourly"), in("plugin"), r.address, in("tls.crt"), in("tls.key"), in("tls.crt"), in("crl.pem"), r.passthrough, r.admin, in("admin.sock"), in("audit.jsonl"), in("sessions"), r.gossip, r.name, quoted(peer), in("gossip.key"), in("tls.crt"), in("tls.key"), in("tls.crt"))
 	r.rest = client("worker", workerToken, "file") + client("broken", brokenToken, "broken") + client("plugin", pluginToken, "plugin")
 	return os.WriteFile(r.config, []byte(r.removable+client("removed", removedToken, "file")+r.rest), 0o600)
 }

@@ -68,6 +68,9 @@ contents:
 - {src: LICENSE, dst: /usr/share/doc/kuberelay/LICENSE, file_info: {mode: 0644}}
 - {src: dist/stage/THIRD-PARTY-NOTICES, dst: /usr/share/doc/kuberelay/THIRD-PARTY-NOTICES, file_info: {mode: 0644}}
 - {src: deploy/prometheus/kuberelay.rules.yml, dst: /usr/share/doc/kuberelay/deploy/prometheus/kuberelay.rules.yml, file_info: {mode: 0644}}
+# Prometheus reads this copy. Minimal systems do not install /usr/share/doc, and Prometheus ignores a missing rule file.
+- {dst: /usr/share/kuberelay, type: dir, packager: rpm}
+- {src: deploy/prometheus/kuberelay.rules.yml, dst: /usr/share/kuberelay/kuberelay.rules.yml, file_info: {mode: 0644}}
 - {src: deploy/grafana/kuberelay.json, dst: /usr/share/doc/kuberelay/deploy/grafana/kuberelay.json, file_info: {mode: 0644}}
 - {src: deploy/package/copyright, dst: /usr/share/doc/kuberelay/copyright, packager: deb, file_info: {mode: 0644}}
 - {src: dist/stage/changelog.gz, dst: /usr/share/doc/kuberelay/changelog.gz, file_info: {mode: 0644}}

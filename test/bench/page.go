@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // The headings of docs/performance.md between which -page writes.
@@ -127,7 +126,7 @@ func (t *table) byProxy(title string, p part) string {
 	return strings.Join(rows, "")
 }
 
-// setting says when, where, with which programs and how precisely the figures were measured.
+// setting says where, with which programs and how precisely the figures were measured.
 func (r *result) setting(parts []part) string {
 	facts := []string{r.Versions[relay], r.Machine}
 	for _, name := range []string{haproxy, nginx, kubectl, wrk, h2load} {
@@ -143,9 +142,9 @@ func (r *result) setting(parts []part) string {
 			imprecise = append(imprecise, "`"+p.name+"`")
 		}
 	}
-	text := fmt.Sprintf("Measured on %s in rounds of %v s: %s.", r.Started.Format(time.DateOnly), r.Seconds, strings.Join(facts, "; "))
+	text := fmt.Sprintf("The figures above come from rounds of %v s with %s.", r.Seconds, strings.Join(facts, "; "))
 	if imprecise != nil {
-		text += fmt.Sprintf(" Some ratios of %s stayed less precise than ±%.0f%%.", strings.Join(imprecise, ", "), 100*precision)
+		text += fmt.Sprintf(" Some ratios of %s are less precise than ±%.0f%%.", strings.Join(imprecise, ", "), 100*precision)
 	}
 	return text + "\n"
 }

@@ -52,7 +52,7 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 		"| part | figure | kuberelay | HAProxy | ratio (range) | others |\n|---|---|--:|--:|--:|---|\n" +
 		"| `get`: an object | µs | 45 | 30 | 1.50 (1.00–2.00) | floor 7 |\n\n" +
 		"| `shells`: many | µs | KiB |\n|---|--:|--:|\n| plain | 1 | 2 |\n| recorded | 3 | 4 |\n\n" +
-		"Measured on 2026-01-02 in rounds of 1.5 s: kuberelay v1.2.3; 2 × CPU; haproxy 2.6.12; nginx 1.22.1. Some ratios of `get` stayed less precise than ±6%.\n\n" +
+		"The figures above come from rounds of 1.5 s with kuberelay v1.2.3; 2 × CPU; haproxy 2.6.12; nginx 1.22.1. Some ratios of `get` are less precise than ±6%.\n\n" +
 		pageEnd + "below\n"
 	if diff := cmp.Diff(want, string(got)); diff != "" {
 		t.Error(diff)

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -139,8 +138,7 @@ func TestLayoutsAreThoseOfTheManual(t *testing.T) {
 			fmt.Fprintf(&rows, "| %s | %s | `%s` | %s | %s |\n", l.name, l.user, l.told, l.killed, l.dropped)
 		}
 	}
-	measured := regexp.MustCompile(`.*not measured \|\n`).ReplaceAllString(string(page), "")
-	if !strings.Contains(measured, "---|\n"+rows.String()+"\n") {
+	if !strings.Contains(string(page), "---|\n"+rows.String()+"\n") {
 		t.Errorf("docs/failover.md needs a table with exactly these measured rows:\n%s", &rows)
 	}
 }

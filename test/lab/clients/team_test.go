@@ -128,7 +128,8 @@ kuberelay doctor --context=$C`)
 func teamCommands(t *testing.T, names *strings.Replacer) (operator, person string) {
 	t.Helper()
 	var blocks []string
-	setup, _, _ := strings.Cut(read(t, "../../../docs/login.md"), "### Share one kubeconfig instead")
+	_, setup, _ := strings.Cut(read(t, "../../../docs/login.md"), "## Set up the first cluster")
+	setup, _, _ = strings.Cut(setup, "### Share one kubeconfig instead")
 	for _, groups := range code.FindAllStringSubmatch(setup, -1) {
 		if groups[1] != "" {
 			blocks = append(blocks, names.Replace(strings.ReplaceAll(groups[1], "\\\n", "")))

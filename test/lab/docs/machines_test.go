@@ -80,9 +80,13 @@ func (m *machines) start(ctx context.Context) (err error) {
 	return m.lendKubeconfig()
 }
 
-// lendKubeconfig puts an administrator's kubeconfig on the first machine.
+// lendKubeconfig puts an administrator's kubeconfig on the first machine, unless it is still there.
 func (m *machines) lendKubeconfig() error {
-	return os.Link(filepath.Join(m.box.home("root"), ".kube", "config"), m.path(machineNames[0], "home", "admin.kubeconfig"))
+	err := os.Link(filepath.Join(m.box.home("root"), ".kube", "config"), m.path(machineNames[0], "home", "admin.kubeconfig"))
+	if errors.Is(err, os.ErrExist) {
+		return nil
+	}
+	return err
 }
 
 func (m *machines) path(name string, below ...string) string {

@@ -21,6 +21,7 @@ var placements = []placement{
 	{usersPage, "Impersonate a user", usersPage, ""},
 	{usersPage, "Add a user with a certificate", service, "Update other hosts"},
 	{usersPage, "Add a program", service, "Update other hosts"},
+	{"docs/policies.md", "Let a user write", service, "Update other hosts"},
 	{revokePage, "Revoke a stolen certificate", service, "Drain a host for maintenance"},
 	{revokePage, "Revoke a leaked token", service, "Drain a host for maintenance"},
 	{revokePage, "Offboard a user", service, "Drain a host for maintenance"},

@@ -74,7 +74,7 @@ func (r *reader) initAsAdministrator(ctx context.Context) error {
 	if err := errors.Join(r.uninstall(), r.box.restore(ctx)); err != nil {
 		return err
 	}
-	_, err := r.terminals["root"].run("kuberelay init --users=alice --service-account=default/users-page")
+	_, err := r.terminals["root"].run("cp ~/.kube/config admin.kubeconfig && kuberelay init --users=alice --service-account=default/users-page")
 	return err
 }
 

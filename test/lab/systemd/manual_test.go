@@ -13,6 +13,7 @@ import (
 var (
 	nextHeading = regexp.MustCompile(`\n##+ `)
 	shellBlock  = regexp.MustCompile("(?s)```sh\n(.*?)\n```")
+	yamlBlock   = regexp.MustCompile("(?s)```yaml\n(.*?)```")
 	iniBlock    = regexp.MustCompile("(?s)```ini\n(.*?)\n```")
 	editCommand = regexp.MustCompile("`(systemctl edit [^`]+)`")
 )
@@ -43,6 +44,19 @@ func nthRecipe(t *testing.T, page, heading string, n int) []string {
 		t.Fatalf("%s has %d sh blocks below %q, want at least %d", page, len(blocks), heading, n)
 	}
 	return strings.Split(strings.ReplaceAll(blocks[n-1][1], "\\\n", ""), "\n")
+}
+
+// copyAdminKubeconfig is the line of a recipe at which the reader needs admin.kubeconfig.
+const copyAdminKubeconfig = "# … copy an administrator's kubeconfig here."
+
+// nthYAML returns a section's n-th yaml block, counted from 1.
+func nthYAML(t *testing.T, page, heading string, n int) string {
+	t.Helper()
+	blocks := yamlBlock.FindAllStringSubmatch(section(t, page, heading), -1)
+	if len(blocks) < n {
+		t.Fatalf("%s has %d yaml blocks below %q, want at least %d", page, len(blocks), heading, n)
+	}
+	return blocks[n-1][1]
 }
 
 // withThePackage replaces each command that has the comment "with the package: OTHER" with OTHER.

@@ -19,11 +19,8 @@ func TestRecipesForATeam(t *testing.T) {
 	hosts := []*host{newMachine(t, 1), newMachine(t, 2)}
 	first := hosts[0]
 	issuer, issuerAddress := startIssuer(t)
-	ca, err := os.ReadFile(cluster.CAFile())
-	must(t, err)
 	for _, h := range hosts {
-		h.write("/etc/ssl/certs/lab.pem", string(ca), 0o644, "root:")
-		h.run("echo '" + outside + " " + issuerName + "' >> /etc/hosts")
+		h.trustIssuer()
 		h.run("echo '" + outside + " proxy.example.org' >> /etc/hosts")
 		h.run("echo '" + first.address + " k8s.example.org' >> /etc/hosts")
 	}
@@ -54,6 +51,15 @@ func TestRecipesForATeam(t *testing.T) {
 	first.listenOnAllAddresses()
 	variant{sockets: true, credential: true}.apply(first)
 	wantServing(first)
+}
+
+// trustIssuer lets the host find and verify the issuer of [startIssuer].
+func (h *host) trustIssuer() {
+	h.t.Helper()
+	ca, err := os.ReadFile(cluster.CAFile())
+	must(h.t, err)
+	h.write("/etc/ssl/certs/lab.pem", string(ca), 0o644, "root:")
+	h.run("echo '" + outside + " " + issuerName + "' >> /etc/hosts")
 }
 
 // listenOutside listens on a port of this machine's address on the bridge, until the test ends.

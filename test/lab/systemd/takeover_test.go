@@ -76,7 +76,7 @@ func (o *takeover) takeOver(lost *host) {
 	next := o.hosts[0]
 	lost.copyTo(next, "kuberelay.tgz", "root:")
 	next.run("tar -xzf kuberelay.tgz --strip-components=2 etc/kuberelay/authority.key && rm kuberelay.tgz")
-	next.follow(recipe(o.t, "changes.md", "Take over")...)
+	next.follow(nthRecipe(o.t, "changes.md", "Take over", 2)...)
 	o.wantSameAccess()
 }
 

@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -16,7 +17,7 @@ func TestEverydayTasks(t *testing.T) {
 	}
 	hosts[2].run("systemctl start kuberelay")
 	awaitService(hosts)
-	first.run("install -D admin.kubeconfig /root/.kube/config && kuberelay kubeconfig --client=bob > bob.kubeconfig")
+	first.run("kuberelay kubeconfig --client=bob > bob.kubeconfig")
 	first.copyTo(machines[3], "bob.kubeconfig", "alice:")
 	l := startLaptop(t, machines[3], "/bob.kubeconfig")
 	l.awaitHosts(hosts)
@@ -24,6 +25,7 @@ func TestEverydayTasks(t *testing.T) {
 	var output string
 	task := func(lines []string, most int) {
 		t.Helper()
+		lines = slices.DeleteFunc(lines, func(line string) bool { return line == copyAdminKubeconfig })
 		if len(lines) > most {
 			t.Errorf("%q has more than %d commands", lines, most)
 		}
@@ -54,7 +56,7 @@ func TestEverydayTasks(t *testing.T) {
 		task(recipe(t, "revoke.md", "Offboard a user"), 2)
 		first.awaitAnswer(hosts, "carol-new.kubeconfig", "You must be logged in")
 
-		wantReplaced(hosts, "tls.crt prod.token", func() { task(recipe(t, "certificates.md", "Renew certificates and the cluster token"), 4) })
+		wantReplaced(hosts, "tls.crt prod.token", func() { task(recipe(t, "certificates.md", "Renew certificates and the cluster token"), 3) })
 		wantReplaced(hosts, "gossip.key", func() { task(recipe(t, "certificates.md", "Rotate the gossip key"), 2) })
 		for _, h := range hosts {
 			h.awaitOutput("kuberelay hosts list | grep 'this one' | grep -c ,", "0") // it has dropped the old key

@@ -11,7 +11,7 @@ import (
 // withClients matches the columns STATE to CLIENTS of kuberelay status, for a healthy server with clients.
 const withClients = ` +READY +\S+ +closed +[0-9]+ +[0-9]+ +[1-9] `
 
-// The tutorial, from its own text. newMachine installs the package.
+// The tutorial and its next steps, from their own text. newMachine installs the package.
 func TestTheTutorial(t *testing.T) {
 	first, second := newMachine(t, 1), newMachine(t, 2)
 	first.becomeAdministrator()
@@ -35,8 +35,8 @@ func TestTheTutorial(t *testing.T) {
 	first.awaitOutput("kuberelay status | grep -cE '"+withClients+"'", "2")
 
 	first.installPrometheus()
-	_, settings, _ := strings.Cut(section(t, "tutorial.md", "5. Monitor the hosts"), "```yaml\n")
-	settings, _, _ = strings.Cut(settings, "```")
+	first.run("rm -r /usr/share/doc/kuberelay") // as on a minimal system
+	settings := nthYAML(t, "tutorial.md", "5. Monitor the hosts", 1)
 	first.write("/prometheus.yml", settings, 0o644, "root:")
 	first.follow(recipe(t, "tutorial.md", "5. Monitor the hosts")...)
 	query := nthRecipe(t, "tutorial.md", "5. Monitor the hosts", 2)[0]
@@ -61,6 +61,8 @@ func TestTheTutorial(t *testing.T) {
 	}
 	first.follow(nthRecipe(t, "tutorial.md", "7. Revoke a user on the other host", 2)...)
 	first.run("sudo -u bob kubectl --kubeconfig=/etc/kuberelay/kubeconfig get pods")
+
+	followNextSteps(first, second)
 }
 
 func (h *host) installPrometheus() {

@@ -21,8 +21,9 @@ func standardOutput() (io.WriteCloser, error) {
 	return duplicateOutput{os.NewFile(uintptr(fd), "standard output"), sigpipe.KeepFatal()}, nil
 }
 
-// duplicateOutput keeps SIGPIPE fatal while it is open. A pipe cannot be reopened, so a process that has lost the
-// collector of both its logs would otherwise serve without any record.
+// duplicateOutput keeps SIGPIPE fatal while it is open. A pipe cannot be reopened, so a process that has lost
+// the collector of both its logs would otherwise serve without any record. Instead, its next write to standard
+// error ends it, so that a supervisor can restart it together with the collector.
 type duplicateOutput struct {
 	*os.File
 	keepFatal *sigpipe.Hold

@@ -18,9 +18,12 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// audit writes the only audit event of a request that is not forwarded and changes nothing. That
-// includes issuing a token, without which a local user cannot even read. It returns false if the event
-// could not be written and the log blocks reads. In that case the client has been sent an error.
+// audit writes the only audit event of a request that is not forwarded and changes nothing, such as a list of
+// grants, access requests or clusters. Such a request counts as a read. So does issuing a token for kuberelay
+// credential, because a local user cannot even read without that token.
+//
+// It returns false if the event could not be written and the log blocks reads. In that case the client has been
+// sent an error.
 func (in *incoming) audit(a answer.Status) bool {
 	e := in.event(a)
 	log := in.listener.Shared.Access.Load().Audit // not the log of in.access, which a reload may have closed
@@ -189,6 +192,9 @@ func (s shared) mutates() bool {
 }
 
 // event returns what all events of an admitted request have in common.
+//
+// As in the API server's audit log, the verb comes from the method and the URL. So a server-side apply that
+// creates an object is a patch with the code 201, and a dry run shows only as dryRun in the requestURI.
 func (s shared) event(stage audit.Stage) audit.Event {
 	c := s.Caller
 	e := audit.Event{

@@ -20,6 +20,10 @@ func appendForbid(to []audit.Annotation, a answer.Status) []audit.Annotation {
 }
 
 // appendDecision appends the current decision about an admitted request, and its reason.
+//
+// The decision can change between the events of one request. RequestReceived says "allow" after the first check
+// of the policy. The last event still says "forbid" if a write needs a second verb that the policy lacks, or if
+// the client loses access before a write is sent or before the response to a read begins.
 func (s shared) appendDecision(to []audit.Annotation) []audit.Annotation {
 	if a, denied := s.denial(); denied {
 		return appendForbid(to, a)

@@ -12,7 +12,12 @@ import (
 // maxAuditedName is the length of the longest name that most resources allow. A client can send any length.
 const maxAuditedName = 253
 
-// Buffered notes the name of the object that a request creates, for its audit event. No decision depends on it.
+// Buffered notes the name of the object that a request creates, for the objectRef.name of its ResponseComplete
+// audit event. The URL of a create has no name, so the name comes from the body. No decision depends on it.
+//
+// The event has no name if the object has only a generateName, if the body is YAML or CBOR, or if the request is
+// refused before its body is read. The name is also missing if a body over [forward.PayloadSize] is streamed to
+// the API server without being buffered, as it is with a caller credential.
 func (s shared) Buffered(body []byte) {
 	info := s.Caller.Request.Info
 	namedInBody := info.IsResourceRequest && info.Verb == "create" && info.Name == ""

@@ -23,8 +23,9 @@ const (
 	maxRefusalSources = 4096
 )
 
-// refusalSource is what refusals must have in common to share an event, so that one caller's loop hides
-// nobody else. It has nothing that a caller can vary freely, such as a path or a header.
+// refusalSource is what refusals must have in common to share an event, so that one caller's loop hides nobody
+// else. It has nothing that a caller can vary freely, such as a path or a header. Different addresses never
+// share an event, because that could hide the guessing of tokens.
 type refusalSource struct {
 	listener string
 	address  string

@@ -13,7 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// denyOverLimit refuses a request that exceeds the client's rate limit, or its limit of open requests.
+// denyOverLimit refuses a request that exceeds the client's rate limit, or its limit of open requests. Such
+// refusals share audit events from the first one on, by client or, if the client has people, by person.
 func (in *incoming) denyOverLimit(client *Client, a answer.Status) {
 	n := in.auditSurplus(client.Surplus, a)
 	if n > surplusCloseAfter {
@@ -45,8 +46,9 @@ const (
 var surplusRecordGuard = guard.At("record of a client over its limits")
 
 // Surplus counts refused requests, such as those over a client's limits, and writes one audit event with their
-// number for each second. A refusal costs the client almost nothing, so one event for each refusal
-// would let the client fill the audit log. The zero value is ready to use.
+// number for each second. The event describes the first request of that second, and is written when the second
+// ends. A refusal costs the client almost nothing, so one event for each refusal would let the client fill the
+// audit log. The zero value is ready to use.
 type Surplus struct {
 	mu    sync.Mutex // guards what follows
 	n     int

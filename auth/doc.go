@@ -14,10 +14,4 @@
 //
 // Package source implements the credential sources, and package header applies a credential to a
 // request. Credentials never appear in errors, logs or metrics.
-//
-// # Unusable files
-//
-// A malformed token file counts like a deleted one. A deleted file's last content is used for 60 s. Once those have
-// begun, only valid files restore the credential. In a cluster's own kubeconfig, that limit applies only to a token
-// file. A plugin that others can write is not run.
 package auth

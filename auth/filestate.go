@@ -12,8 +12,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
-// fileGrace is how long a credential is used after its files are missing or cannot be read.
-// client-go has no limit.
+// fileGrace is how long a credential is used after its files are missing or cannot be read. client-go has no
+// limit.
+//
+// For the user of a cluster's own kubeconfig, the limit applies only to a token file. For a [Credential], it
+// applies to all files.
 const fileGrace = 60 * time.Second
 
 // fileState is the state of a credential's files, which decides how long their last good content is used.

@@ -26,10 +26,4 @@
 //
 // [Identity.Evidence] returns the names by which client credentials are revoked, and [RevokedPeople] matches
 // revoked people. [Directory.Operator] describes the Unix user who runs a command, such as an approval.
-//
-// # Unknown Unix names
-//
-// An unknown name matches nobody, so a later client may match instead. The lookup is retried before a new caller is
-// matched, who gets 401 if it times out. A local group that was removed or renamed loses its members at the next
-// refresh.
 package identify

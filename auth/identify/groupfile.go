@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// groupFile has the local groups. Unlike a directory service, it has no outages: a group that is missing
-// from it was deleted or renamed. Tests replace it.
+// groupFile has the local groups. Unlike a directory service, it has no outages: a group that is missing from it
+// was deleted or renamed. So such a group loses its members at the next refresh, whereas a directory service's
+// group keeps them for [staleLookupTTL]. Tests replace the path.
 var groupFile = "/etc/group"
 
 // localGroups returns the groups in [groupFile] that match. With cgo, package user cannot tell local

@@ -18,6 +18,9 @@ var errOutdated = errors.New("the user's name has only just been resolved")
 // A configured name may be unresolved because the directory service was down. If the caller has been
 // found since, the name may refer to the caller or to one of the caller's groups. Skipping it would give
 // the caller a later client's permissions, so the name is looked up again first.
+//
+// If that lookup fails or times out, the caller gets 401. If it finds that the system does not know the name,
+// the name matches nobody, and a later client may match the caller.
 func (d *Directory) awaitNames(ctx context.Context, uid uint32, m member) error {
 	if d.checkNames(uid, m) == nil {
 		return nil

@@ -9,10 +9,4 @@
 // Errors quote nothing of a file's content, a plugin's output or a server's response.
 //
 // This package is part of kuberelay's implementation; to embed kuberelay, use package daemon.
-//
-// # Differences from client-go
-//
-// An exec plugin's output of over 1 MiB is an error, and so is a token with a space. A plugin's expired credential
-// is used for up to 5 s, where client-go uses it once, and is rejected in the credentials of serve. Behind a pipe,
-// as with tee, a plugin's standard error goes to the terminal of standard input.
 package source

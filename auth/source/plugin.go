@@ -35,7 +35,7 @@ const (
 	// execWaitDelay is how long the output of a plugin that has ended may stay open: a
 	// daemon that it started may hold it forever.
 	execWaitDelay = 2 * time.Second
-	// maxExecOutput is how many bytes a plugin may print.
+	// maxExecOutput is how many bytes a plugin may print. More is an error; client-go has no limit.
 	maxExecOutput = 1 << 20
 	// maxInstallHint bounds what an error quotes of the kubeconfig's installHint.
 	maxInstallHint = 500

@@ -136,8 +136,9 @@ var (
 	ErrInvalidToken = errors.New("the token contains a space or a control character")
 )
 
-// bearerCredential checks token, and returns it as a credential without a limit on its use. If the
-// token is a JWT, the credential records its expiry.
+// bearerCredential checks token, and returns it as a credential without a limit on its use. If the token is a
+// JWT, the credential records its expiry. A token with a space in it is an error, although client-go would send
+// it.
 func bearerCredential(token string) (*Credential, error) {
 	token = textfile.Value([]byte(token))
 	if token == "" {

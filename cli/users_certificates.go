@@ -90,7 +90,10 @@ func missingRecordWarnings(cfg *config.Configuration, file, name string) []strin
 		"They work for any client that matches that name, so revoke those of a removed user. %s", name, unrecordedHint(file))}
 }
 
-// checkEarlierCertificates refuses a new client while an earlier certificate with its name may work.
+// checkEarlierCertificates refuses a new client while an earlier, unexpired certificate with its name may work.
+// Such a certificate is harmless only if no listener trusts its CA any more, or if the certificate itself is
+// revoked without an end (without --for). A revocation of its client is not enough, because lifting that would
+// readmit the certificate. Only a running daemon can tell what kuberelay revoke has revoked.
 func checkEarlierCertificates(ctx context.Context, r *setup.AddedUser) error {
 	const override = "If this is the same person, add --same-person"
 	r.Warnings = append(r.Warnings, missingRecordWarnings(r.Configuration, r.Config, r.Name)...)

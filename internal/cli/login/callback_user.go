@@ -12,8 +12,9 @@ import (
 // otherUserKey is the context key for the error that says why a connection is not from this user.
 type otherUserKey struct{}
 
-// connected checks the Unix user at the other end of a connection. Otherwise another local user could send
-// their own authorization code here, and the person would then work under that user's identity.
+// connected checks the Unix user at the other end of a connection. Otherwise another local user could send their
+// own authorization code here, and the person would then work under that user's identity. A connection through
+// the person's own OpenSSH tunnel passes, because sshd opens it as that user.
 func (c *callback) connected(ctx context.Context, conn net.Conn) context.Context {
 	if c.sameUser == nil {
 		return ctx

@@ -18,13 +18,4 @@
 // most once a minute, and again after a 401. An issuer that is slow or unreachable delays a command
 // by at most one second for that check, every ten minutes. A program that asks for the token twice,
 // as kubectl does after a 401, waits up to five seconds, at most every 100 seconds.
-//
-// # Scopes
-//
-// kuberelay omits the scope groups if the issuer advertises a list of scopes without it.
-//
-// # The callback port
-//
-// On Linux, it accepts requests only from the user who logs in, including through an OpenSSH tunnel, so that
-// another user cannot log them in to their account. A login that kubectl starts says if the account has changed.
 package login

@@ -30,6 +30,9 @@ type link struct {
 
 // serve forwards a client's connection to the target's i-th port. Unless the pod closes the connection
 // cleanly, the client gets a reset, so that it cannot mistake truncated data for a complete response.
+//
+// Unless something fails, each client's connection makes exactly one connection to the pod. Unlike kubectl,
+// serve prints no line for a connection that works.
 func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 	_ = client.SetLinger(0)
 	l, err := f.connect(t, i)

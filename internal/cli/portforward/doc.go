@@ -31,18 +31,4 @@
 //
 // make suite NAME=forward injects faults for three minutes, and counts the connections that succeed
 // through kuberelay forward and through kubectl port-forward.
-//
-// # Other systems
-//
-// Outside Linux, if the node reports an error after data has arrived, the connection closes without a reset, as
-// with kubectl.
-//
-// # Startup
-//
-// At startup, the command exits with code 1 if a target, Service port or permission is missing, a named pod is not
-// running, or a local port is in use. Unlike kubectl, it opens all ports or none, and does not log each connection.
-//
-// # Connections
-//
-// Unless something fails, each local connection makes exactly one connection to the pod.
 package portforward

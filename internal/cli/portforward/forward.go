@@ -59,6 +59,10 @@ var (
 
 // Run forwards until ctx ends, and then resets the open connections. Only the start can fail.
 // The error's text is printable.
+//
+// The start fails if a target, a Service's port or a permission is missing, if a pod that is named as a target
+// is not running, or if a local port is in use. Unlike kubectl, Run then leaves no port open, even if the others
+// could be forwarded.
 func Run(ctx context.Context, o Options) error {
 	o.ConnectTimeout = cmp.Or(o.ConnectTimeout, defaultConnectTimeout)
 	o.openTimeout = cmp.Or(o.openTimeout, firstOpenTimeout)

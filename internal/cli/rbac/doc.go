@@ -7,14 +7,4 @@
 // everything that the impersonated user may do. Constrained impersonation, since Kubernetes
 // 1.36, also limits for which requests: https://kep.k8s.io/5284. One of the two must allow
 // all that a request impersonates.
-//
-// # Omitted roles
-//
-// The role of a grant without impersonation is omitted if the credential is not a service account, if kuberelay
-// users add stored it, or if the role would allow writing all resources in the whole cluster. The role for health
-// checks and discovery is printed even for a person.
-//
-// # Namespace patterns
-//
-// RBAC has no patterns, so kuberelay rbac puts rules with patterns in the ClusterRole.
 package rbac

@@ -172,7 +172,8 @@ func (r *Role) requestTokens(tokens []*auth.ServiceAccountToken) {
 	}
 }
 
-// probes returns the role that the kubeconfig's user needs for health checks and discovery.
+// probes returns the role that the kubeconfig's user needs for health checks and discovery. Unlike the roles
+// that [WithoutUnsafeGrants] omits, it is printed even if that user is a person.
 func probes(cfg *config.Configuration, c *config.Cluster) Role {
 	r := Role{name: Name(cfg, "kuberelay-probes"), rules: ruleSet{}, about: []string{
 		fmt.Sprintf("What health checks and discovery need on cluster %s, as the user of its kubeconfig.", c.Name),

@@ -2,8 +2,4 @@
 // (systemd), as described in sd_notify(3): that it is ready, reloading or
 // stopping, a status line, and, as long as the data path responds, the
 // watchdog's keep-alive.
-//
-// # The watchdog
-//
-// If the daemon has only passthrough and connect listeners, it sends no test requests, so only a stall causes a restart.
 package sdnotify

@@ -11,7 +11,8 @@ import (
 )
 
 // document is a YAML file that is edited without losing its comments. While it is edited, its aliases are
-// written out, so a change to one node changes no other.
+// written out, so a change to one node changes no other. Afterwards, an alias is restored if its value still
+// equals its anchor's. Otherwise it stays written out.
 type document struct {
 	text []byte
 	tree *yaml.Node
@@ -144,8 +145,8 @@ func (n node) removeItems(key string, unwanted func(i int) bool) {
 	}
 }
 
-// removeItem removes an item from the list in a mapping's field. The comment lines above and
-// below the item stay, because they may be a heading, or another item that is commented out.
+// removeItem removes an item from the list in a mapping's field. The comment lines above and below the item
+// stay, because they may be a heading, or another item that is commented out. Comments inside the item are lost.
 func (n node) removeItem(key string, i int) {
 	list := n.field(key)
 	item := list.item(i)

@@ -79,7 +79,9 @@ func (k *localKubeconfig) defaultClusterAt(entry *api.Cluster) string {
 	return ""
 }
 
-// addMissingContexts adds the generated context of each missing cluster, and returns a line for each.
+// addMissingContexts adds the generated context of each missing cluster, and returns a line for each. If a
+// context would have the port of a listener whose default is another cluster, it adds a warning instead: kubectl
+// proxy drops the path of a server's URL, and would act on that other cluster.
 func (r *renewal) addMissingContexts(k *localKubeconfig) (changes []string) {
 	missing := k.missingClusters()
 	if len(missing) == 0 {

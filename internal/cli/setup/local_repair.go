@@ -20,6 +20,9 @@ import (
 // repairLocalKubeconfig updates the entries of the local users' kubeconfig that can no longer work, and adds missing
 // ones. It reads the listeners' certificates, so the renewal's other files must be in place. What it cannot repair
 // becomes a warning.
+//
+// It changes only the fields that have a problem (see [problemKind]), so the operator's other edits stay, and so
+// do entries that lead to other machines or programs.
 func (r *renewal) repairLocalKubeconfig(ctx context.Context) {
 	d := &disk{before: newSnapshot(r.Config, contentOf(r.Config), replaceableFiles(r.dir, r.cfg)...)}
 	k, err := openLocalKubeconfig(ctx, r.Config, r.cfg)

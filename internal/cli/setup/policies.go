@@ -53,7 +53,8 @@ func (e *configEdit) ensurePolicy(name string) error {
 	return nil
 }
 
-// removePolicies removes unused, unmodified built-in policies. [configEdit.ensurePolicy] can add them again.
+// removePolicies removes unused, unmodified built-in policies, but never the configuration's only policy.
+// [configEdit.ensurePolicy] can add them again.
 func (e *configEdit) removePolicies(unused func(name string) bool) {
 	list := e.root.field("policies")
 	e.root.removeItems("policies", func(i int) bool {

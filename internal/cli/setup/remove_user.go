@@ -40,6 +40,9 @@ type RemoveUserOptions struct {
 
 // RemoveUser removes a user's client and stored credentials from this host, and calls no cluster.
 // After an error, all files are as they were.
+//
+// It fails while a grant lists the user as the approver client:NAME, because the configuration would be invalid
+// without that client. It lifts no revocation, so a revoked name still refuses a later user of that name.
 func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err error) {
 	e, err := editConfig(ctx, o.Config)
 	if err != nil {

@@ -52,7 +52,8 @@ type Renewed struct {
 	Changes []string
 	// Warnings say what was not renewed, and what is left to do.
 	Warnings []string
-	// Failures name the tokens and CAs of the administrator's cluster that could not be renewed, and the remedies.
+	// Failures name the tokens and CAs of the administrator's cluster that could not be renewed, and the
+	// remedies. The rest is renewed all the same, and kuberelay renew exits with 1.
 	Failures []string
 }
 
@@ -78,8 +79,8 @@ type renewal struct {
 }
 
 // Renew replaces the certificates and tokens that init or join has written, and then repairs the local users'
-// kubeconfig. A running kuberelay reads the new files by itself. After an error, the files and the cluster are as
-// they were, or the error says what is left.
+// kubeconfig. A running kuberelay reads the new files by itself. After an error, the files and the cluster are
+// as they were, or the error says what is left. A renewal that was killed can be repeated.
 func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	e, err := editConfig(ctx, o.Config)
 	if err != nil {

@@ -183,7 +183,8 @@ func trustedCAs(server *api.Cluster) caBundle {
 }
 
 // renewServer returns the server at which the daemon will use a token file. If kuberelay has written that
-// cluster's kubeconfig, it renews the CAs there.
+// cluster's kubeconfig, it renews the CAs there. The stored address, egress proxy and tls-server-name stay, even
+// if the administrator's kubeconfig has others.
 func (r *renewal) renewServer(
 	ctx context.Context, c *cluster, written *config.Cluster, path string,
 ) (*api.Cluster, error) {

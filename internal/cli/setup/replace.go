@@ -60,6 +60,9 @@ func saveFile(owner *Owner, path string, secret bool, content []byte) error {
 
 // replace replaces files atomically, and keeps their owners and modes. All new files are written
 // before the first is renamed, so a full disk changes nothing. Nor does it overwrite an edit made since d.before.
+//
+// If this process may not give a new file the old one's owner or group, replace fails. The exception is the
+// group of the process's own file, if the mode gives that group the same permissions as everyone else.
 func (d *disk) replace(files []replacement) error {
 	return d.replaceAfter(files, func() error { return nil })
 }

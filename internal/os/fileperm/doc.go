@@ -7,8 +7,4 @@
 // user can write. Only its owner may read a secret. The directories and symlinks
 // on the way to a program, to the configuration, or to a file that kuberelay writes must
 // satisfy the same rule. In a pod, the process's own groups count as its user: see [Others].
-//
-// # Encodings
-//
-// Token, key and certificate files may use a byte order mark, CRLF line endings or UTF-16.
 package fileperm

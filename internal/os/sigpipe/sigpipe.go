@@ -26,7 +26,9 @@ type Hold struct {
 	released atomic.Bool
 }
 
-// Catch makes a write to a broken pipe return an error.
+// Catch makes a write to a broken pipe return an error. The commands proxy, run, forward and serve call it so
+// that they continue when the reader of their log ends, as in 2>&1 | head. Their log lines are lost from then
+// on.
 func Catch() *Hold { return newHold(&catching) }
 
 // KeepFatal overrides [Catch].

@@ -28,10 +28,4 @@
 //
 // Each of these requests writes an audit event. The commands play and export first send a list, so
 // they cause two.
-//
-// # Gauges
-//
-// Gauges of a current state are read at each scrape, from the same source as kuberelay status. If a cluster's state
-// cannot be read within a second, the scrape has its last known state. A removed cluster's gauges of requests and
-// shared watches stay until they reach 0.
 package admin

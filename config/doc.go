@@ -10,9 +10,4 @@
 //
 // A Configuration is plain data. Many of its sections are the Config types of other packages, such
 // as health and balancer, which document and validate their own settings.
-//
-// # Exceptions
-//
-// A misspelled built-in resource in an exception is an error, or only a warning if the exception also covers a
-// custom API group that the rule names. Excluding get but not list is a warning.
 package config

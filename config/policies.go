@@ -154,8 +154,9 @@ func coversSubresource(resources map[string]bool, resource string) bool {
 	return resources["*"] || resources[resource] || resources[name+"/*"] || resources["*/"+sub]
 }
 
-// sameEffect finds an ineffective exception. It returns the excepted verb, and a verb with the same
-// effect that is still allowed.
+// sameEffect finds an ineffective exception. It returns the excepted verb, and a verb with the same effect that
+// is still allowed. For example, a rule that excepts get but allows list still lets its clients read every
+// object.
 func sameEffect(allowed, excepted []string) (verb, by string) {
 	pairs := [][2]string{
 		{"get", "list"}, {"get", "watch"}, {"list", "watch"},

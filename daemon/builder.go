@@ -153,6 +153,10 @@ func (b *builder) addAccess() (err error) {
 }
 
 // addListeners keeps an old listener if its address is still configured, and its sockets are still its own.
+//
+// A kept listener gets no further sockets. So if a reload deletes a listener that had an inherited socket, the
+// listener at that unit's systemd:NAME does not take the socket over, and nothing responds there until a
+// restart.
 func (b *builder) addListeners() error {
 	for _, c := range b.next.config.Listeners {
 		l := b.old.listener(c, b.next.listeners)

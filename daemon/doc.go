@@ -30,20 +30,4 @@
 //   - files: the files and sockets in use
 //   - statusReporter: the status document, and the metrics that are computed at each scrape
 //   - operators: the admin server and the control socket
-//
-// # Unusable credentials at a start
-//
-// A credential's unusable file blocks a start if most credentials, and at least two, are unusable. So does one that
-// is shared: used by several clients, by a group, or to request tokens, or named by a cluster's kubeconfig too.
-//
-// # The dry run of a reload
-//
-// It names each change that can affect access, such as a client's match, the order of the clients, an issuer, a
-// listener's identify or a credential's source. The reload can still fail on files, ports or peers.
-//
-// # Open connections at a reload
-//
-// If a single listener's filter now rejects a request, writes in flight still finish. If a listener gets or loses
-// tls, streams continue unless they used a client certificate, and each older connection closes after its next
-// response.
 package daemon

@@ -6,8 +6,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-// gauges reads the state for a scrape, from the sources of [statusReporter.report]. A cluster that is stuck
-// is shown with its last known state.
+// gauges reads the state for a scrape, from the sources of [statusReporter.report]. A cluster whose state cannot
+// be read within a second (stall.QueryTimeout) is shown with its last known state.
 func (r *statusReporter) gauges() admin.GaugeState {
 	g := r.current.Load()
 	clusters := r.clusters(g)

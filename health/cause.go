@@ -17,6 +17,9 @@ func (m *stateMachine) setCause(cause ResultKind) {
 
 // updateCause applies a probe's result after [stateMachine.sample]. Passive observations do not count, because
 // one error can fail many requests.
+//
+// A MISCONFIGURED target gets a new cause only once two probes in a row have found that cause. The exception is
+// WrongCluster, which applies at once, and stays until a probe passes.
 func (m *stateMachine) updateCause(kind ResultKind, started time.Time, others siblings) {
 	repeated := kind == m.lastProbe // the servers behind a load balancer may fail differently, and in turn
 	m.lastProbe = kind
@@ -72,8 +75,11 @@ func (m *stateMachine) countUnanswered(kind ResultKind, started time.Time, other
 }
 
 // stoppedResponding reports whether a target that is DOWN for another cause, such as a closed port, has become
-// unresponsive too. A sibling must have responded meanwhile, or a gap in this host's network would abort the
-// requests that a stopping server is still serving.
+// unresponsive too: [Config.UnhealthyThreshold] probes in a row have timed out or found no route.
+//
+// A stopping server refuses new connections, but may still finish its requests, so these are aborted only once
+// it is unresponsive. A sibling must have responded meanwhile, or a gap in this host's network would abort them
+// too.
 func (m *stateMachine) stoppedResponding(started time.Time, others siblings) bool {
 	if m.state != Down || m.cause == Unprobed || m.cause.isUnanswered() {
 		return false

@@ -35,11 +35,4 @@
 //   - In idle mode: see [Group.Rest].
 //
 // kuberelay disables the last two if the probe interval is not the default.
-//
-// # Thresholds
-//
-// A MISCONFIGURED server shows a new cause once two probes in a row have found it. A server whose /readyz fails is
-// DOWN if /livez also fails three times while another server passes, unless it has lost etcd. The requests at a
-// stopping server are aborted only if three probes in a row time out or find no route, while another server
-// responds.
 package health

@@ -213,6 +213,10 @@ func (m *stateMachine) wasMisconfigured(kind ResultKind) bool {
 }
 
 // sampleLiveness applies the result of the /livez probe that follows a NotReady sample.
+//
+// A target whose /readyz fails is only DEGRADED. It becomes DOWN if /livez also fails
+// [Config.UnhealthyThreshold] times in a row while a sibling passes the failed checks. That does not apply to a
+// target that has lost etcd: see [worker.handleLiveness].
 func (m *stateMachine) sampleLiveness(ok bool, reason string, now time.Time, others siblings) {
 	switch {
 	case ok:

@@ -61,8 +61,8 @@ type Options struct {
 	// Interval is the time, ± 10 %, between two rounds.
 	Interval time.Duration
 	Resolver Resolver
-	// Reachable reports whether a peer may be at address: it is allowed, and does
-	// not lead back to this node.
+	// Reachable reports whether a peer may be at address: it is within allowedCIDRs, and does not lead back to
+	// this node. No other address is contacted, even if a seed resolves to it.
 	Reachable func(address netip.AddrPort) bool
 	Log       *zap.Logger
 	Meter     Meter

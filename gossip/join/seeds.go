@@ -82,7 +82,7 @@ func (s Seed) String() string {
 	return s.text
 }
 
-// Resolve returns the addresses that s stands for now.
+// Resolve returns the addresses that s stands for now. If a name has several addresses, each counts as a peer.
 func (s Seed) Resolve(ctx context.Context, r Resolver) ([]netip.AddrPort, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()

@@ -45,6 +45,10 @@ func (r *memberSet) retireDropped(previous []location) {
 
 // retireAfterDiscovery is retireDropped for a changed kubeconfig. A new URL of the same cluster drops the
 // discovered servers, and the addresses of a DNS name, only until they are found again.
+//
+// retireAfterDiscovery therefore first waits for discovery, for at most [discovery.LookupTimeout]. A server that
+// has not been found again by then counts as removed: its watches end at once, and its other requests after the
+// configured gracePeriod.
 func (r *memberSet) retireAfterDiscovery(ctx context.Context, previous []location) {
 	c := r.cluster
 	waiting, cancel := context.WithTimeout(ctx, discovery.LookupTimeout)

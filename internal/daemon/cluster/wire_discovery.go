@@ -31,6 +31,9 @@ func (c *Cluster) wireDiscovery(o *Options) {
 }
 
 // DropUnlisted stops retaining a server that the cluster no longer lists. It ignores other upstreams.
+//
+// An operator drops such a server by draining it. The drain stays in force, so if the server returns, it is
+// drained until the operator undoes that.
 func (c *Cluster) DropUnlisted(id string) { c.discovery.DropUnlisted(id) }
 
 // usesDiscovery reports whether discovery is enabled, and a lookup may find servers.

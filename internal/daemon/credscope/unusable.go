@@ -13,7 +13,8 @@ import (
 
 // CheckStart returns an error if an unusable credential is shared, or if at least two are unusable and they are
 // the majority. Such a host could be ready, and draw clients that it cannot serve. Any other unusable file is an
-// error too, because a start cannot tell a broken file from a mistyped entry.
+// error too, because a start cannot tell a broken file from a mistyped entry. So a credential's file also
+// prevents a start if a cluster's kubeconfig names the same file.
 func CheckStart(cfg *config.Configuration) error {
 	if len(cfg.UnusableFiles) > 0 {
 		return errors.Join(cfg.UnusableFiles...)

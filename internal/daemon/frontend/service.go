@@ -84,6 +84,9 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 }
 
 // outdatesConnection reports whether a request's connection was set up under settings that a reload has changed.
+//
+// Such a connection closes after its next response, and its open streams continue until they end. If a listener
+// loses TLS, only the streams that used a client certificate are ended, by [Service.endUntrusted].
 func (s *Service) outdatesConnection(r *http.Request) bool {
 	tlsChanged := (r.TLS != nil) != (s.Certificates != nil)
 	http2Disabled := r.ProtoMajor == 2 && !s.Config.HTTP2

@@ -20,10 +20,4 @@
 //   - Each report covers the 384 clients or persons that are nearest to a limit, which takes at
 //     most 16 UDP packets a second to each peer. The requests of other clients accumulate, and are
 //     included in a later report.
-//
-// # Accuracy
-//
-// A burst to several hosts can briefly exceed the limit. Over a minute, three flooded hosts stay within 3 % of the
-// limit in a simulation. Watches may exceed the limit for 2 s, so that a client can reopen them all when its host
-// dies.
 package quota

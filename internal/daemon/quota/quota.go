@@ -11,7 +11,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// interval is the time between two rounds.
+// interval is the time between two rounds. A host learns of its peers' requests only in a round, so a burst to
+// several hosts can briefly exceed a client's rate limit. The limiters make up for that afterwards: in
+// TestThreeHostsAllowTheRateOnce, three flooded hosts stay within 3 % of the limit over a minute.
 const interval = 500 * time.Millisecond
 
 // Times in rounds.

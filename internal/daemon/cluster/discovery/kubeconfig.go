@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// SetEndpoint handles a changed kubeconfig, and reports whether it may now point to another cluster. If so,
-// the previous cluster's addresses are dropped.
+// SetEndpoint handles a changed kubeconfig, and reports whether it may now point to another cluster. If so, the
+// API servers that were discovered under the previous kubeconfig are dropped, and discovery starts again.
 func (d *Finder) SetEndpoint(e *auth.Endpoint) (switched bool) {
 	pinned := d.cluster.Config().Connection.Pinned
 	members := d.cluster.Members()
@@ -41,7 +41,9 @@ func (d *Finder) SetEndpoint(e *auth.Endpoint) (switched bool) {
 	return false
 }
 
-// keepsServers reports whether the servers that were discovered under one kubeconfig apply to the next.
+// keepsServers reports whether the servers that were discovered under one kubeconfig apply to the next. They do
+// if only the CA has changed, or if the new server is known to belong to the same cluster. With
+// [Options.FollowsKubeconfig], they never do.
 func (d *Finder) keepsServers(before, next *auth.Endpoint, pinned bool, members map[string]Member) bool {
 	switch {
 	case d.options.FollowsKubeconfig:

@@ -11,7 +11,9 @@ import (
 const (
 	// retention is how long an unlisted server is retained.
 	retention = 24 * time.Hour
-	// replacementWindow is how long a new server may be listed before the one that it replaces leaves.
+	// replacementWindow is how long a new server may be listed before the one that it replaces leaves. The cache
+	// does not record which servers are new. So if kuberelay restarts between the two events, it misses the
+	// replacement, and retains the old server.
 	replacementWindow = time.Hour
 	// maxUnlisted limits the retained servers, and maxSeen the addresses that are known not to be new.
 	// The oldest ones are dropped first.
@@ -39,6 +41,10 @@ type listHistory struct {
 }
 
 // advance records a lookup that has returned listed, and returns the unlisted servers to retain.
+//
+// A server that leaves the list is retained only if it has worked. Each new address replaces one unlisted
+// server, which is then dropped: one that has left already, or one that leaves within [replacementWindow]. A
+// replaced server that returns counts as a new address.
 func (h *listHistory) advance(before ServerList, listed []string, worked func(string) bool, now time.Time) []listChange {
 	isListed := func(address string) bool { return slices.Contains(listed, address) }
 	first := len(h.seen) == 0

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// sniffSize is how many leading bytes of a stream are checked for a NUL, which marks it as binary. git
-	// uses the same rule.
+	// sniffSize is how many leading bytes of a stream are checked for a NUL, which marks it as binary. git uses
+	// the same rule. The streams of a session with a terminal always count as text.
 	sniffSize = 8000
 	// maxBinaryRecorded is how much of a binary stream is recorded.
 	maxBinaryRecorded = 64 << 10

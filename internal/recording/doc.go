@@ -30,11 +30,6 @@
 //   - cancel: the session did not run after all.
 //   - remove: retention removed every recording whose end entry has a number up to "through".
 //     "count" says how many, and "first" is the number of the entry at which the index now begins.
-//
-// # Binary streams
-//
-// A stream is binary if the session has no terminal and the first 8000 bytes contain a NUL. In text, invalid UTF-8
-// becomes U+FFFD.
 package recording
 
 // FormatVersion is the version of the files and of the index's entries.

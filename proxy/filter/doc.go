@@ -7,10 +7,4 @@
 //
 // Common patterns, including the defaults, are matched without running a regular expression. All
 // other patterns go to package regexp unchanged.
-//
-// # Paths
-//
-// A redirect removes dot segments from a path, even percent-encoded ones. The filter also checks the path with
-// encoded slashes decoded. Below a custom --api-prefix, %2F stays %2F. --reject-paths also applies to the part
-// after the server URL's path, so exec and attach are still rejected.
 package filter

@@ -132,9 +132,9 @@ func encodedDot(s string) bool {
 	return len(s) >= 3 && s[0] == '%' && s[1] == '2' && s[2]|0x20 == 'e'
 }
 
-// StripPrefix removes an API prefix, which ends in a slash, from the decoded and the escaped path.
-// As in kubectl proxy, a prefix that begins with "/api" is not removed. inside is false for a path
-// outside the prefix.
+// StripPrefix removes an API prefix, which ends in a slash, from the decoded and the escaped path. As in kubectl
+// proxy, a prefix that begins with "/api" is not removed. inside is false for a path outside the prefix. The
+// rest of the escaped path is unchanged, so %2F stays %2F below a custom --api-prefix.
 func StripPrefix(prefix, decoded, escaped string) (d, e string, inside bool) {
 	if !strings.HasPrefix(decoded, prefix) {
 		return "", "", false

@@ -23,6 +23,12 @@ var past = time.Unix(1, 0)
 // inbound is the receiving half of a client's connection. Between the end of a request and the end of its
 // response, when nobody reads, inbound detects that the client disconnects: through the poller where that is
 // possible, else by reading one byte ahead.
+//
+// The poller needs Linux. Elsewhere, the read ahead takes a goroutine, so an idle watch takes more memory.
+//
+// The poller watches the socket, and so does not see TLS's close_notify. If a client sends only that, a watch
+// without events continues until the client closes its socket. Python's asyncio first waits up to 30 s for the
+// server's close_notify.
 type inbound struct {
 	conn   net.Conn
 	cancel context.CancelCauseFunc // called when the client has left

@@ -85,7 +85,8 @@ func basicAuth(user *url.Userinfo) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password))
 }
 
-// connectProxy is an HTTP proxy that supports CONNECT.
+// connectProxy is an HTTP or HTTPS proxy that supports CONNECT. Unlike net/http, this package uses CONNECT even
+// for an http:// server, so the proxy has to allow that.
 type connectProxy struct {
 	addr string
 	auth string // Proxy-Authorization's value, or empty

@@ -40,11 +40,4 @@
 //   - [Transport.Close]: retires the transport (its TLS identity changed);
 //     requests in flight finish.
 //   - [ProxyDial]: an Options.Dial through an HTTP, HTTPS or SOCKS5 proxy.
-//
-// # Egress proxies
-//
-// A cluster's HTTPS proxy needs a certificate for its own name, from the kubeconfig's CA or the system's. As with
-// kubectl, a certificate that is valid for tls-server-name also works, and insecure-skip-tls-verify applies to the
-// proxy too. A proxy that asks for a client certificate gets the kubeconfig's, unless it names only other CAs. HTTP
-// and HTTPS proxies must allow CONNECT, even for an http:// server.
 package httpclient

@@ -61,4 +61,7 @@ func (s *http2Socket) Uncork() error {
 func (s *http2Socket) NetConn() net.Conn { return s.Conn }
 
 // HungUp tells package h2client that the server, or an egress proxy or peer before it, has closed the connection.
+//
+// Outside Linux, the result is always false. There, a write request that begins just as the server closes the
+// connection is slightly more likely to be sent on that connection, and to get 502.
 func (s *http2Socket) HungUp() bool { return hangup.Happened(rawio.Unwrap(s.Conn)) }

@@ -77,11 +77,4 @@
 // A response with another request's Audit-Id is never passed on. An error response without any
 // Audit-Id, as load balancers send, is passed on. The connection is not reused, except for HTTP/2 in the
 // second case. If a client of a single listener repeats its own Audit-Id, no HTTP/1.1 connection carries it twice.
-//
-// # Errors
-//
-// A 503 has no Retry-After if connections have been failing for 30 s, an attempt has timed out, DNS resolution or
-// certificate verification fails, or a user's exec plugin fails. kubectl and Helm discard a Status during API
-// discovery. For those requests, kuberelay reports a persistent failure as a plain-text 502, and other errors in a
-// Warning header.
 package forward

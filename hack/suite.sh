@@ -52,7 +52,7 @@ recordings) ## Real clients' shells, with 100 MB and under faults (root).
 	KUBERELAY_E2E_LONG=1 hack/e2e.sh -run=^TestRecording "$@"
 	;;
 e2e-long) ## The long forms that those above leave out (root).
-	KUBERELAY_E2E_LONG=1 hack/e2e.sh -skip="$chaos"'|Mesh|^Test(Hosts|Layouts|Manager|Forward$|Recording|Following|WhatAnEarlierRelease)' "$@"
+	KUBERELAY_E2E_LONG=1 hack/e2e.sh -skip="$chaos"'|Mesh|^Test(Hosts|Layouts|Manager|Forward$|Recording)' "$@"
 	KUBERELAY_E2E_LONG=1 go test -tags=slow -count=1 -timeout=30m -v -run=^TestServersComeBackUnderLoad ./daemon
 	;;
 
@@ -62,6 +62,12 @@ root) ## The tests of make test that check more as root.
 	;;
 modules) ## The lab, followed logs, ID tokens, the manual's commands (root).
 	hack/test.sh "$@" hack/package test/lab test/logs test/lab/docs test/oidc
+	;;
+releases) ## The last release's files, gossip and metrics still work (root).
+	hack/test.sh "$@" test/e2e/releases test/e2e/operator
+	;;
+prometheus) ## The alert rules and the dashboard on a real Prometheus.
+	hack/prometheus.sh scrape
 	;;
 stacked) ## kuberelay beside HAProxy on stacked etcd (root, 20 min; CI gives -short).
 	[ "$(id -u)" = 0 ] || missing "the nodes are network namespaces, which need root"
@@ -90,11 +96,6 @@ long) ## make test and the slow tests, with more seeds.
 	provide_for_unit_tests
 	KUBERELAY_LONG=1 hack/test.sh -tags=slow -count=1 "$@" .
 	;;
-plain) ## Plain go build, go vet and go test, as in a fresh clone.
-	go build ./...
-	go vet ./...
-	go test ./...
-	;;
 macos) ## make test with the files and the GOOS of macOS, on Linux.
 	hack/macos.sh "$@"
 	;;
@@ -103,20 +104,9 @@ race) ## make race, with more seeds.
 	provide rsync || echo "the test that needs it is skipped"
 	KUBERELAY_LONG=${KUBERELAY_LONG:-1} CGO_ENABLED=1 hack/test.sh -tags=slow -race "$@" .
 	;;
-breaker) ## Servers break in every way, on the simulated clock (15 min).
-	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^Test(Stream)?Incidents$' "$@" ./test/sim -args -all-incidents
-	;;
-long-incidents) ## A server stays broken for hours, on the simulated clock (5 min).
-	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestLongIncidents$' "$@" ./test/sim -args -all-incidents -standstill=10m
-	;;
-host-incidents) ## One of three hosts cannot serve, on the simulated clock (2 min).
-	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestHostIncidents$' "$@" ./test/sim -args -all-incidents
-	;;
-refused-credential) ## The hosts' health checks lose their credential, on the simulated clock (1 min).
-	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestRefusedCredential' "$@" ./test/sim -args -all-incidents
-	;;
-prometheus) ## The alert rules and the dashboard on a real Prometheus.
-	hack/prometheus.sh scrape
+sim-incidents) ## Servers, hosts and credentials break in every way, on the simulated clock (25 min).
+	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^Test((Stream|Long|Host)?Incidents$|RefusedCredential)' "$@" \
+		./test/sim -args -all-incidents -standstill=10m
 	;;
 incidents) ## Which alerts fire in real incidents; ARGS=-short for one.
 	hack/prometheus.sh incidents "$@"

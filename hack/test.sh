@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs go test in the given modules or suites of test/lab (folders), and counts their tests together.
+# Runs go test in the given modules or suites of test/lab and test/e2e (folders), and counts their tests.
 # In place of a module, "root" names the main module's tests that check more as root. Arguments that
 # begin with "-" go to go test. It installs nothing.
 set -euo pipefail
@@ -19,7 +19,7 @@ if [ ${#modules[@]} = 0 ]; then
 	exit 2
 fi
 for module in "${modules[@]}"; do
-	[ "$module" = root ] || [ -f "$module/go.mod" ] || [[ $module = test/lab/?* && -d $module ]] ||
+	[ "$module" = root ] || [ -f "$module/go.mod" ] || [[ $module =~ ^test/(lab|e2e)/. && -d $module ]] ||
 		missing "there is no module in $module: write a flag as -run=NAME, and test one package with go test"
 done
 

@@ -87,8 +87,12 @@ missing() {
 	exit 1
 }
 
-# packages_of FOLDER prints the package patterns to test in a folder. For the lab, it omits the suites
-# that share the lab's module and are run separately.
+# packages_of FOLDER prints the package patterns to test in a folder. It omits the suites that share the
+# folder's module and are run separately. The long form of verdicts is such a suite.
 packages_of() {
-	if [ "$1" = test/lab ]; then echo . ./cmd/... ./internal/... ./nodetest; else echo ./...; fi
+	case $1 in
+	test/lab) echo . ./cmd/... ./internal/... ./nodetest ;;
+	test/e2e) if [ -n "${KUBERELAY_E2E_LONG:-}" ]; then echo .; else echo . ./verdicts; fi ;;
+	*) echo ./... ;;
+	esac
 }

@@ -29,7 +29,7 @@ jobs:
         - {job: unit, go: '1.27', steps: test root sim oracle}
         - {job: race, go: '1.26', steps: race storm}
         - {job: race, go: '1.27', steps: race storm}
-        - {job: e2e, go: '1.27', steps: e2e e2e-faults}
+        - {job: e2e, go: '1.27', steps: e2e e2e-faults releases prometheus}
         - {job: other, go: '1.27', steps: clients modules node stacked page}
     steps:
     - uses: actions/checkout@v6

@@ -7,18 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"golang.org/x/mod/semver"
 )
 
 // additionsFile has a line "NAME: REASON" for each name that the newest release lacks.
 const additionsFile = "hack/apidiff/additions.txt"
-
-// byVersion orders the files of releases.
-func byVersion(a, b string) int {
-	version := func(file string) string { return strings.TrimSuffix(filepath.Base(file), ".txt") }
-	return semver.Compare(version(a), version(b))
-}
 
 // checkAdditions returns an error unless the tree's list gives reasons for exactly the added names.
 func checkAdditions(tree string, added []string) error {

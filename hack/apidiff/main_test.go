@@ -119,11 +119,7 @@ func TestACheckThatCannotRunFails(t *testing.T) {
 
 func TestNamesSinceTheNewestReleaseNeedAReason(t *testing.T) {
 	tree := module(t, "package api\nvar First, Second, New int", "none", "package none")
-	args := []string{
-		tree,
-		write(t, filepath.Join(tree, "v0.10.0.txt"), "package api\nvar Api_First, Api_Second int"),
-		write(t, filepath.Join(tree, "v0.9.0.txt"), "package api\nvar Api_First int"),
-	}
+	args := []string{tree, write(t, filepath.Join(tree, "v0.10.0.txt"), "package api\nvar Api_First, Api_Second int")}
 	for list, want := range map[string]string{
 		"# a comment\n\nApi_New: why\n": "",
 		"":                              "Api_New is newly exported",

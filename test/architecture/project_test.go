@@ -82,21 +82,19 @@ func TestTheFirstChangeCanBeMade(t *testing.T) {
 	}
 }
 
-// Without its file in hack/apidiff/releases, nothing checks that a release's API stays.
+// Without its file in hack/apidiff/releases, nothing checks that the newest release's API stays.
 func TestEveryReleaseHasItsNotesAndItsAPI(t *testing.T) {
 	changelog := readPage(t, "CHANGELOG.md")
 	releases := regexp.MustCompile(`(?m)^(v\S+) [0-9a-f]{40}$`).FindAllStringSubmatch(readPage(t, "hack/releases.txt"), -1)
 	sections := regexp.MustCompile(`(?m)^## (v\S+) \(\d{4}-\d\d-\d\d\)$`).FindAllStringSubmatch(changelog, -1)
+	if len(sections) == 0 || !exists("hack/apidiff/releases/"+sections[0][1]+".txt") {
+		t.Error("hack/apidiff/releases lacks the newest release of CHANGELOG.md: see Releases in CONTRIBUTING.md")
+	}
 	if len(sections) == len(releases)+1 { // A release's commit cannot name itself.
 		sections = sections[1:]
 	}
 	if len(releases) == 0 || !slices.EqualFunc(releases, sections, func(a, b []string) bool { return a[1] == b[1] }) {
 		t.Errorf("hack/releases.txt has the releases\n%q, and CHANGELOG.md\n%q", releases, sections)
-	}
-	for _, release := range releases {
-		if api := "hack/apidiff/releases/" + release[1] + ".txt"; !exists(api) {
-			t.Errorf("%s is missing: see Releases in CONTRIBUTING.md", api)
-		}
 	}
 	var kinds []string
 	for _, heading := range regexp.MustCompile(`(?m)^(##|###) (.*)$`).FindAllStringSubmatch(changelog, -1) {

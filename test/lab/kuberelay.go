@@ -29,6 +29,44 @@ func BuildKuberelay(ctx context.Context, output string, flags ...string) error {
 // ErrNoHistory is the cause of an error for a release whose commit this clone does not have.
 var ErrNoHistory = errors.New("git does not have its commit: fetch the whole history")
 
+// LastRelease returns the newest version in hack/releases.txt.
+func LastRelease() (string, error) {
+	source, err := sourceDir()
+	if err != nil {
+		return "", err
+	}
+	releases, err := os.ReadFile(filepath.Join(source, "..", "..", "hack", "releases.txt"))
+	if err != nil {
+		return "", err
+	}
+	for line := range strings.Lines(string(releases)) {
+		if version, _, _ := strings.Cut(line, " "); strings.HasPrefix(version, "v") {
+			return version, nil
+		}
+	}
+	return "", errors.New("hack/releases.txt lists no release")
+}
+
+// BuildRelease compiles a release of kuberelay, such as v0.1.0, to the absolute path output. With -trimpath, Go's cache
+// serves each later build of that release, although its source is in another directory.
+func BuildRelease(ctx context.Context, version, output string) error {
+	source, err := os.MkdirTemp("", "kuberelay-release-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(source)
+	if err := ExtractRelease(ctx, version, source); err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-pgo=off", "-ldflags=-w", "-o", output, "./cmd/kuberelay")
+	cmd.Dir = source
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as hack/build.sh, which has compiled the dependencies
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build kuberelay %s: %w\n%s", version, err, out)
+	}
+	return nil
+}
+
 // ExtractRelease writes the source of a release of kuberelay, such as v0.1.0, into the existing
 // directory dir. It takes the commit that hack/releases.txt names from git's history.
 func ExtractRelease(ctx context.Context, version, dir string) error {

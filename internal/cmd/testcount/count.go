@@ -162,6 +162,11 @@ func (c *counter) packageEnded(k key, e event) {
 	took := seconds(e.Elapsed).Round(10 * time.Millisecond)
 	switch e.Action {
 	case "pass":
+		if c.bypassedTests(k) {
+			c.failed++
+			fmt.Fprintf(c.out, "FAIL %s: it has neither run nor skipped a test; let its TestMain call m.Run\n", k.pkg)
+			return
+		}
 		fmt.Fprintf(c.out, "ok   %s  %d tests  %s%s\n", k.pkg, c.tests[k.pkg], took, c.covered(k.pkg))
 	case "fail":
 		fmt.Fprintf(c.out, "FAIL %s  %s\n", k.pkg, took)
@@ -179,6 +184,16 @@ func (c *counter) packageEnded(k key, e event) {
 			}
 		}
 	}
+}
+
+// bypassedTests reports whether a package's test program has passed without trying any test. That is not the case for a
+// package that has no test files, or whose tests are all left out by -run or -skip.
+func (c *counter) bypassedTests(pkg key) bool {
+	output := c.output[pkg]
+	if c.tests[pkg.pkg] > 0 || output == nil {
+		return false
+	}
+	return strings.Contains(output.String(), "ok  \t") && !strings.Contains(output.String(), "no tests to run")
 }
 
 // forget drops the data of a package.

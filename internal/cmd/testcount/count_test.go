@@ -37,6 +37,7 @@ func TestCounter(t *testing.T) {
 			events: `{"Action":"pass","Package":"m/good","Test":"TestOne"}
 {"Action":"output","Package":"m/good","Output":"coverage: 90.0% of statements\n"}
 {"Action":"pass","Package":"m/good","Elapsed":1}
+{"Action":"pass","Package":"m/bad","Test":"TestOne"}
 {"Action":"output","Package":"m/bad","Output":"ok  \tm/bad\t(cached)\tcoverage: 89.9% of statements\n"}
 {"Action":"pass","Package":"m/bad","Elapsed":1}
 {"Action":"output","Package":"m/internal/testing/fake","Output":"coverage: 0.0% of statements\n"}
@@ -45,8 +46,21 @@ func TestCounter(t *testing.T) {
 {"Action":"pass","Package":"m/rules","Elapsed":0}
 `,
 			want: "ok   m/good  1 tests  1s  90.0%\n" +
-				"ok   m/bad  0 tests  1s  89.9%\nFAIL m/bad: its own tests cover 89.9% of its statements, want 90%\n" +
-				"ok   m/internal/testing/fake  0 tests  0s  0.0%\nok   m/rules  0 tests  0s\n1 passed, 1 failed, 0 skipped\n",
+				"ok   m/bad  1 tests  1s  89.9%\nFAIL m/bad: its own tests cover 89.9% of its statements, want 90%\n" +
+				"ok   m/internal/testing/fake  0 tests  0s  0.0%\nok   m/rules  0 tests  0s\n2 passed, 1 failed, 0 skipped\n",
+		},
+		{
+			name: "a package fails if it passes without a test, unless a flag has left all out",
+			events: `{"Action":"output","Package":"a","Output":"ok  \ta\t0.01s\n"}
+{"Action":"pass","Package":"a"}
+{"Action":"output","Package":"b","Output":"ok  \tb\t0.01s [no tests to run]\n"}
+{"Action":"pass","Package":"b"}
+{"Action":"pass","Package":"c","Test":"TestOne"}
+{"Action":"output","Package":"c","Output":"ok  \tc\t0.01s\n"}
+{"Action":"pass","Package":"c"}
+`,
+			want: "FAIL a: it has neither run nor skipped a test; let its TestMain call m.Run\n" +
+				"ok   b  0 tests  0s\nok   c  1 tests  0s\n1 passed, 1 failed, 0 skipped\n",
 		},
 		{
 			name: "a test with subtests is not counted in addition to them",

@@ -7,7 +7,8 @@
 // and fails if that is too little for a package of the product.
 //
 // Every half minute it reports progress, since packages and builds can take
-// several minutes. It exits with 1 if anything failed, or nothing ran.
+// several minutes. It exits with 1 if anything failed, or nothing ran,
+// or a package has passed without running or skipping any of its tests.
 //
 // gotestsum prints nothing while a package runs, and counts a test in addition
 // to its subtests.

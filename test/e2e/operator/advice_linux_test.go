@@ -29,6 +29,7 @@ func healthyService(t *testing.T) (first, second *host) {
 
 // After each fault, both hosts must be healthy, and the first must start again.
 func TestFollowingTheAdvice(t *testing.T) {
+	needLongRun(t)
 	first, second := healthyService(t)
 	for _, f := range slices.Concat(peerFaults, credentialFaults, processFaults, fileFaults()) {
 		healed := t.Run(f.name, func(sub *testing.T) {

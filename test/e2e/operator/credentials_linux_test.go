@@ -1,7 +1,9 @@
 package operator
 
 import (
+	"crypto"
 	"crypto/sha256"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"os"
@@ -45,18 +47,18 @@ var credentialFaults = []fault{
 	{"a company's certificate expires", func(_ *testing.T, h, _ *host) {
 		h.run("cp $DIR/tls.crt $DIR/tls.key .")
 		company := pki.NewAuthority("company", pki.Until(time.Now().Add(year)))
-		h.serveWith(company.Issue("relay", pki.Server(h.address)))
+		h.serveWith(company.Issue("relay", pki.Server(h.address), aYearAgo))
 		h.advice("certificate", "with the CA that issued it, and replace "+h.path("tls.crt"))
 		h.serveWith(company.Issue("relay", pki.Server(h.address), pki.Until(company.NotAfter)))
 		h.awaitHealth()
 		h.run("cp tls.crt tls.key $DIR")
 	}},
 	{"a self-signed certificate expires", func(_ *testing.T, h, _ *host) {
-		h.serveWith(pki.NewAuthority("kuberelay", pki.Server(h.address)))
+		h.serveWith(pki.NewAuthority("kuberelay", pki.Server(h.address), aYearAgo))
 		h.follow(h.advice("certificate", "--replace-self-signed"))
 	}},
 	{"an authority of clients expires", func(_ *testing.T, h, _ *host) {
-		old := string(pki.NewAuthority("old").PEM)
+		old := string(pki.NewAuthority("old", aYearAgo).PEM)
 		h.edit("authority.crt", "-----END CERTIFICATE-----\n", "-----END CERTIFICATE-----\n"+old)
 		h.advice("client-ca", h.path("authority.crt"))
 		h.edit("authority.crt", old, "")
@@ -75,7 +77,7 @@ var credentialFaults = []fault{
 	{"an issuer's authority expires", func(t *testing.T, first, second *host) {
 		issuer := fakeissuer.Start(t)
 		client := fmt.Sprintf("\n- {name: ci, match: [{oidc: {issuer: %q, audience: a, claim: sub, value: s, caFile: %s}}]}", issuer.URL, first.path("issuer.crt"))
-		first.write("issuer.crt", pki.NewAuthority("old").PEM)
+		first.write("issuer.crt", pki.NewAuthority("old", aYearAgo).PEM)
 		first.edit("config.yaml", "\nclients:", "\nclients:"+client)
 		f := first.advice("authority", first.path("issuer.crt"))
 		first.write("issuer.crt", append(issuer.Authority(), pki.NewAuthority("next", pki.Until(time.Now().Add(year))).PEM...))
@@ -137,19 +139,27 @@ var credentialFaults = []fault{
 
 const carolsToken = "a-token-that-carol-has-for-these-tests"
 
-// shorten makes a host's certificates expire in a day.
+// shorten makes a host's certificates due for renewal: they have a day left of a year.
 func shorten(t *testing.T, first, h *host) {
 	t.Helper()
-	a, err := authority.Load(first.dir)
+	load := func(h *host, certificate, key string) *pki.Pair {
+		pair, err := tls.LoadX509KeyPair(h.path(certificate), h.path(key))
+		must(t, err)
+		return &pki.Pair{Certificate: pair.Leaf, Key: pair.PrivateKey.(crypto.Signer)}
+	}
+	ca := load(first, "authority.crt", "authority.key")
+	chain, err := os.ReadFile(first.path("authority.crt"))
 	must(t, err)
-	for _, name := range []string{"tls.crt", "relay.crt"} {
-		chain, err := authority.ReadChain(h.path(name))
-		must(t, err)
-		short, err := a.Renew(chain[0], 24*time.Hour)
-		must(t, err)
-		h.write(name, short)
+	for _, name := range []string{"tls", "relay"} {
+		old := load(h, name+".crt", name+".key")
+		old.Certificate.NotBefore = time.Now().Add(-year)
+		old.Certificate.NotAfter = time.Now().Add(24 * time.Hour)
+		h.write(name+".crt", slices.Concat(pki.Sign(old.Certificate, old.Key, ca).PEM, chain))
 	}
 }
+
+// aYearAgo makes a certificate of pki, which expires in a day, due for renewal.
+var aYearAgo = pki.From(time.Now().Add(-year))
 
 func (h *host) serveWith(p *pki.Pair) {
 	h.write("tls.crt", p.PEM)

@@ -75,6 +75,7 @@ func (h *host) init() {
 	for file, dir := range map[string]string{"state.json": "state", "audit.jsonl": "log", "admin.sock": "run", "api.sock": "api"} {
 		h.edit("config.yaml", "/"+file, "/"+dir+"/"+file)
 	}
+	h.run("sed -i 's|/api.sock|/api/api.sock|' $DIR/kubeconfig")
 	h.handOver()
 }
 

@@ -20,10 +20,17 @@ var (
 	kuberelay string // the program under test
 )
 
-func TestMain(m *testing.M) {
-	if os.Getenv("KUBERELAY_E2E_LONG") == "" {
-		return
+var longRun = os.Getenv("KUBERELAY_E2E_LONG") != ""
+
+// needLongRun skips a test that takes minutes.
+func needLongRun(t *testing.T) {
+	t.Helper()
+	if !longRun {
+		t.Skip("make suite NAME=operator runs it")
 	}
+}
+
+func TestMain(m *testing.M) {
 	code, err := run(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -43,11 +50,18 @@ func run(m *testing.M) (code int, err error) {
 	if err := os.Chmod(work, 0o755); err != nil {
 		return 1, err
 	}
-	if kuberelay, err = program("current", os.Getenv("KUBERELAY_E2E_BINARY"), "cd ../../.."); err != nil {
-		return 1, err
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), 25*time.Minute)
 	defer cancel()
+	built := os.Getenv("KUBERELAY_E2E_BINARY")
+	if built == "" {
+		built = filepath.Join(work, "built")
+		if err := lab.BuildKuberelay(ctx, built, "-buildvcs=false", "-pgo=off"); err != nil {
+			return 1, err
+		}
+	}
+	if kuberelay, err = install("current", built); err != nil {
+		return 1, err
+	}
 	if cluster, err = lab.Start(ctx, lab.Options{Servers: 1, Nodes: 1, Log: os.Stderr}); err != nil {
 		return 1, err
 	}
@@ -55,16 +69,11 @@ func run(m *testing.M) (code int, err error) {
 	return m.Run(), nil
 }
 
-// program puts a kuberelay into a directory of its own: the given one, or else one that is built
-// where a shell command leads.
-func program(name, given, toSource string) (string, error) {
+// install copies a kuberelay into a directory of its own, where the daemons' user may run it.
+func install(name, program string) (string, error) {
 	path := filepath.Join(work, name, "kuberelay")
-	script := `install -D "$2" "$1"`
-	if given == "" {
-		script = toSource + ` && go build -buildvcs=false -pgo=off -ldflags=-w -o "$1" ./cmd/kuberelay`
-	}
-	if out, err := exec.Command("sh", "-c", "umask 022 && "+script, "sh", path, given).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", script, err, out)
+	if out, err := exec.Command("install", "-D", program, path).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("install %s: %w\n%s", program, err, out)
 	}
 	return path, nil
 }

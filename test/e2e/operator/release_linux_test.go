@@ -2,26 +2,36 @@ package operator
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// v0.3.0 is the first release that has kuberelay join.
+// earlierReleases are upgraded in the long form. v0.3.0 is the first release that has kuberelay join.
+var earlierReleases = []string{"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0", "v0.10.0", "v0.11.0", "v0.12.0", "v0.13.0"}
+
 func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
-	for _, version := range []string{"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0", "v0.10.0", "v0.11.0", "v0.12.0", "v0.13.0", "v0.14.0"} {
+	last, err := lab.LastRelease()
+	must(t, err)
+	versions := []string{last}
+	if longRun {
+		versions = append(versions, earlierReleases...)
+	}
+	for _, version := range versions {
 		t.Run(version, func(t *testing.T) { upgradeFrom(t, version) })
 	}
 }
 
 // The release is built from git's history, unless KUBERELAY_E2E_JOIN_RELEASE names its program.
 func upgradeFrom(t *testing.T, version string) {
-	source, given := t.TempDir(), os.Getenv("KUBERELAY_E2E_JOIN_RELEASE")
-	if given == "" {
-		must(t, lab.ExtractRelease(t.Context(), version, source))
+	built := os.Getenv("KUBERELAY_E2E_JOIN_RELEASE")
+	if built == "" {
+		built = filepath.Join(t.TempDir(), "kuberelay")
+		must(t, lab.BuildRelease(t.Context(), version, built))
 	}
-	release, err := program(version, given, "cd "+source)
+	release, err := install(version, built)
 	must(t, err)
 	hosts := newHosts(t, 3, release)
 	upgraded, old, joined := hosts[0], hosts[1], hosts[2]

@@ -25,6 +25,7 @@ import (
 // The steps are those of "Manual Rotation of CA Certificates" in Kubernetes' documentation, and of
 // docs/certificates.md. The lab keeps its own client certificates.
 func TestFollowingARotationInTheCluster(t *testing.T) {
+	needLongRun(t)
 	c := startRotatingCluster(t)
 	hosts := newHosts(t, 2, kuberelay)
 	first, second := hosts[0], hosts[1]

@@ -2,17 +2,17 @@ package releases
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-func TestMain(m *testing.M) {
-	if os.Getenv("KUBERELAY_E2E_LONG") != "" {
-		m.Run()
+// needLongRun skips a test that builds a further release, or compares times.
+func needLongRun(t *testing.T) {
+	t.Helper()
+	if os.Getenv("KUBERELAY_E2E_LONG") == "" {
+		t.Skip("make suite NAME=operator runs it")
 	}
 }
 
@@ -33,22 +33,18 @@ func releasedProgram(t *testing.T) string {
 	if given := os.Getenv("KUBERELAY_E2E_JOIN_RELEASE"); given != "" {
 		return given
 	}
-	releases, err := os.ReadFile("../../../hack/releases.txt")
+	last, err := lab.LastRelease()
 	must(t, err)
-	return buildRelease(t, regexp.MustCompile(`(?m)^v\S+`).FindString(string(releases)))
+	return buildRelease(t, last)
 }
 
 // buildRelease returns the path of the kuberelay of a version in hack/releases.txt.
 func buildRelease(t *testing.T, version string) string {
 	t.Helper()
 	t.Log("building", version)
-	source := t.TempDir()
-	must(t, lab.ExtractRelease(t.Context(), version, source))
-	build := exec.CommandContext(t.Context(), "go", "-C", source, "build", "-buildvcs=false", "-pgo=off", "-ldflags=-w", "./cmd/kuberelay")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", version, err, out)
-	}
-	return filepath.Join(source, "kuberelay")
+	path := filepath.Join(t.TempDir(), "kuberelay")
+	must(t, lab.BuildRelease(t.Context(), version, path))
+	return path
 }
 
 func must(t *testing.T, err error) {

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -116,7 +117,8 @@ var specificToProcess = []string{
 	"kuberelay_build_info", "kuberelay_panics_total", "kuberelay_config_last_reload_success_timestamp_seconds",
 }
 
-// awaitSameSeries waits until two hosts have the same series, among them the wanted gauges.
+// awaitSameSeries waits until two hosts have the same series, among them the wanted gauges. The current
+// host may have further metrics, but no further series of a released one, which would change a sum.
 func awaitSameSeries(t *testing.T, when string, released, current *scrapedHost, want map[string]string) {
 	t.Helper()
 	patiently.UntilNil(t, "the same series "+when, func() error {
@@ -126,12 +128,25 @@ func awaitSameSeries(t *testing.T, when string, released, current *scrapedHost, 
 				return fmt.Errorf("%s is %q, want %s", series, got[series], value)
 			}
 		}
-		if diff := cmp.Diff(released.series(), got); diff != "" {
+		before := released.series()
+		maps.DeleteFunc(got, func(series, _ string) bool { return !hasMetricOf(before, series) })
+		if diff := cmp.Diff(before, got); diff != "" {
 			return fmt.Errorf("(-released +current):\n%s", diff)
 		}
 		t.Logf("%s, both have the same %d series", when, len(got))
 		return nil
 	})
+}
+
+// hasMetricOf reports whether one of all has the same metric name as a series.
+func hasMetricOf(all map[string]string, series string) bool {
+	name, _, _ := strings.Cut(series, "{")
+	for other := range all {
+		if other == name || strings.HasPrefix(other, name+"{") {
+			return true
+		}
+	}
+	return false
 }
 
 func TestMetricsHaveTheSeriesOfTheLastRelease(t *testing.T) {
@@ -174,6 +189,7 @@ func TestMetricsHaveTheSeriesOfTheLastRelease(t *testing.T) {
 }
 
 func TestMetricsOf300ClustersTakeAboutAsLongAsInTheLastRelease(t *testing.T) {
+	needLongRun(t)
 	const (
 		clusters = 300
 		rounds   = 21

@@ -17,6 +17,7 @@ import (
 const pods = "/api/v1/pods"
 
 func TestRevocationsWithAReleaseThatHasNoRecords(t *testing.T) {
+	needLongRun(t)
 	old := buildRelease(t, "v0.11.0")
 	current := currentProgram(t)
 	t.Run("either host revokes and either lifts", func(t *testing.T) { revokeAndLift(t, old, current) })

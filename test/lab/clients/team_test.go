@@ -16,6 +16,7 @@ import (
 
 // twoHosts lets the manual's commands run on one machine. Each host is a directory and a loopback
 // address: ssh changes the directory, and systemctl starts the process of the current one.
+// hosts update runs the program ssh, so that is a script with the same functions.
 const twoHosts = `
 etc=$HOME/one
 kuberelay() {
@@ -26,6 +27,17 @@ kuberelay() {
 	esac
 }
 ssh() { (etc=$HOME/two; "${@:2}"); }
+mkdir -p "$HOME/programs"
+PATH=$HOME/programs:$PATH
+cat >"$HOME/programs/ssh" <<SCRIPT
+#!/bin/bash
+$(declare -f kuberelay)
+while getopts To: _; do :; done
+shift \$OPTIND
+etc=$HOME/two
+eval "\$*"
+SCRIPT
+chmod +x "$HOME/programs/ssh"
 systemctl() {
 	(echo $BASHPID >"$etc.pid"; exec kuberelay serve --config="$etc/config.yaml") >"$etc.log" 2>&1 &
 	timeout 120 sh -c 'until test -S "$0/admin.sock"; do sleep 0.1; done' "$etc"

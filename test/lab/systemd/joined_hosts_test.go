@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -170,14 +169,9 @@ const previousRelease = "v0.2.0"
 func (h *host) installRelease(version string) {
 	t := h.t
 	t.Helper()
-	dir := t.TempDir()
-	must(t, lab.ExtractRelease(t.Context(), version, dir))
-	build := exec.CommandContext(t.Context(), "go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-pgo=off", "-o", "kuberelay", "./cmd/kuberelay")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", version, err, out)
-	}
-	h.installProgram(filepath.Join(dir, "kuberelay"))
+	program := filepath.Join(t.TempDir(), "kuberelay")
+	must(t, lab.BuildRelease(t.Context(), version, program))
+	h.installProgram(program)
 }
 
 func (h *host) installProgram(program string) {

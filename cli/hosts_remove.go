@@ -160,7 +160,7 @@ func afterRemoval(done admin.HostRemoval, s admin.Status, repeat string) string 
 		"   has the CA key. The host's certificates are valid until they expire.\n" +
 		"   kuberelay renew --new-authority replaces it; the update needs that flag too.\n" +
 		"   Every user then needs a new kubeconfig.\n" +
-		"Do not use the host's name again, and block its address at the gossip and relay ports.\n"
+		"Do not use a stolen host's name again, and block its address at the gossip and relay ports.\n"
 }
 
 func restoreHost(ctx context.Context, s streams, client *admin.Client, host string) error {
@@ -183,7 +183,9 @@ func restoreHost(ctx context.Context, s streams, client *admin.Client, host stri
 			where = "the other host with the CA key" // a restored host has one too
 		}
 		fmt.Fprintf(s.out, "It gets updates only once it is listed again. On %s, run:\n"+
-			"  kuberelay hosts add --replace %s%s > /dev/null\n  kuberelay hosts update%[3]s\n", where, message.ShellWord(message.OneLine(done.Name)), flag)
+			"  kuberelay hosts add --replace %s%s > /dev/null\n  kuberelay hosts update%[3]s\n"+
+			"If the host was first added with --address, pass that flag to hosts add again.\n",
+			where, message.ShellWord(message.OneLine(done.Name)), flag)
 	}
 	return err
 }

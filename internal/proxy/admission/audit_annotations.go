@@ -21,7 +21,7 @@ const (
 	annotationSharedWatch = "kuberelay/shared-watch"          // the auditID of the last shared watch that it read from. The API server logs that ID, with the first client's User-Agent
 	annotationBytes       = "kuberelay/bytes-out"             // the bytes sent to the client, including the frames of an upgrade
 	annotationCloseReason = "kuberelay/close-reason"          // what ended the request: see [Events](#events)
-	annotationCause       = "kuberelay/cause"                 // why kuberelay itself responded to a request that passed the first check
+	annotationCause       = "kuberelay/cause"                 // why kuberelay itself responded to a request that the policy had allowed at first
 	annotationRevocations = "kuberelay/revocations"           // the revoked names that refused or ended the request, separated by commas
 	annotationRequests    = "kuberelay/requests"              // how many [refused requests](#repeated-refusals) of one second share this event
 )

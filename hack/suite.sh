@@ -105,8 +105,11 @@ race) ## make race, with more seeds.
 	KUBERELAY_LONG=${KUBERELAY_LONG:-1} CGO_ENABLED=1 hack/test.sh -tags=slow -race "$@" .
 	;;
 sim-incidents) ## Servers, hosts and credentials break in every way, on the simulated clock (25 min).
-	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^Test((Stream|Long|Host)?Incidents$|RefusedCredential)' "$@" \
-		./test/sim -args -all-incidents -standstill=10m
+	incidents() { GOGC=400 go test -tags=slow -count=1 -timeout=1h "$@" || failed=1; }
+	failed=0
+	incidents -run='^Test((Stream|Host)?Incidents$|RefusedCredential)' "$@" ./test/sim -args -all-incidents
+	incidents -run='^TestLongIncidents$' "$@" ./test/sim -args -all-incidents -standstill=10m # Its worlds last for hours.
+	exit "$failed"
 	;;
 incidents) ## Which alerts fire in real incidents; ARGS=-short for one.
 	hack/prometheus.sh incidents "$@"

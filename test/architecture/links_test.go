@@ -19,6 +19,7 @@ var (
 	inlineCode   = regexp.MustCompile("`[^`\n]*`")
 	markdownLink = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	headingLine  = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	htmlAnchor   = regexp.MustCompile(`<a id="([^"]+)">`)
 	notInAnchor  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 	// pageMention is a page of the manual as code, messages and alert rules name it.
 	pageMention = regexp.MustCompile(`(?:^|[^\w/]|\./|/blob/main/|/doc/kuberelay/|\$page/)(docs/[\w/-]+\.md(?:#[\w-]+)?)`)
@@ -39,6 +40,7 @@ func TestLinksResolve(t *testing.T) {
 // People follow these links from binaries and alert rules that are already installed.
 func TestAnchorsThatReleasesPrintStay(t *testing.T) {
 	for _, target := range []string{
+		"docs/behaviour.md",
 		"docs/certificates.md#rotate-a-compromised-ca",
 		"docs/certificates.md#what-expires",
 		"docs/changes.md#back-up-and-restore",
@@ -54,6 +56,7 @@ func TestAnchorsThatReleasesPrintStay(t *testing.T) {
 		"docs/install.md#use-an-egress-proxy",
 		"docs/install.md#verify-a-release",
 		"docs/one-name.md#in-a-cluster",
+		"docs/operate.md#kuberelaydown", // and each other alert of v0.1.0
 		"docs/operate.md#what-expires-or-grows",
 		"docs/revoke.md#revoke-a-stolen-certificate",
 	} {
@@ -160,8 +163,8 @@ func linkTargets(file, text string) (targets []string) {
 	return targets
 }
 
-// resolves reports whether the target's file exists, and has a heading to which
-// GitHub gives the target's anchor. It keeps the anchors of each file in anchors.
+// resolves reports whether the target's file exists, and has the target's anchor: in HTML, or as
+// the one that GitHub gives a heading. It keeps the anchors of each file in anchors.
 func resolves(tree fs.FS, anchors map[string][]string, target string) bool {
 	file, anchor, found := strings.Cut(target, "#")
 	if !found {
@@ -175,6 +178,9 @@ func resolves(tree fs.FS, anchors map[string][]string, target string) bool {
 		}
 		for _, m := range headingLine.FindAllStringSubmatch(fencedCode.ReplaceAllString(string(text), ""), -1) {
 			anchors[file] = append(anchors[file], strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+		}
+		for _, m := range htmlAnchor.FindAllStringSubmatch(string(text), -1) {
+			anchors[file] = append(anchors[file], m[1])
 		}
 	}
 	return slices.Contains(anchors[file], anchor)

@@ -126,9 +126,10 @@ func TestTheTargetsThatPagesNameExist(t *testing.T) {
 	}
 }
 
-// isLabSuite reports whether dir is a folder of the lab that packages_of in hack/tools.sh omits.
-func isLabSuite(dir string) bool {
-	return path.Dir(dir) == "test/lab" && !slices.Contains([]string{"cmd", "internal", "nodetest"}, path.Base(dir))
+// isSeparateSuite reports whether dir is a folder of a module that packages_of in hack/tools.sh omits.
+func isSeparateSuite(dir string) bool {
+	included, hasSuites := map[string][]string{"test/lab": {"cmd", "internal", "nodetest"}, "test/e2e": {"verdicts"}}[path.Dir(dir)]
+	return hasSuites && !slices.Contains(included, path.Base(dir))
 }
 
 // A suite that runs only when somebody remembers it soon stops working.
@@ -166,7 +167,7 @@ func TestNoSuiteIsInNoTier(t *testing.T) {
 	tested := map[string]bool{}
 	for _, file := range tests {
 		dir := path.Dir(file)
-		for !modules[dir] && !isLabSuite(dir) {
+		for !modules[dir] && !isSeparateSuite(dir) {
 			dir = path.Dir(dir)
 		}
 		tested[dir] = true

@@ -28,7 +28,7 @@ var credentialFaults = []fault{
 	}},
 	{"another host's certificates expire", func(t *testing.T, first, second *host) {
 		shorten(t, first, second)
-		commands := second.advice("certificate", "on the host that has authority.key").commands()
+		commands := second.advice("certificate", second.path("tls.crt")).commands()
 		first.run(commands[0] + " $CONFIG")
 		second.run(commands[1])
 	}},
@@ -49,9 +49,12 @@ var credentialFaults = []fault{
 		company := pki.NewAuthority("company", pki.Until(time.Now().Add(year)))
 		h.serveWith(company.Issue("relay", pki.Server(h.address), aYearAgo))
 		h.advice("certificate", "with the CA that issued it, and replace "+h.path("tls.crt"))
-		h.serveWith(company.Issue("relay", pki.Server(h.address), pki.Until(company.NotAfter)))
+		renewed := company.Issue("relay", pki.Server(h.address), pki.Until(company.NotAfter))
+		renewed.PEM = slices.Concat(renewed.PEM, company.PEM)
+		h.serveWith(renewed)
+		h.follow(h.advice("kubeconfig", h.path("tls.crt"))) // The local users do not trust the company's CA yet.
 		h.awaitHealth()
-		h.run("cp tls.crt tls.key $DIR")
+		h.run("cp tls.crt tls.key $DIR; kuberelay renew $CONFIG")
 	}},
 	{"a self-signed certificate expires", func(_ *testing.T, h, _ *host) {
 		h.serveWith(pki.NewAuthority("kuberelay", pki.Server(h.address), aYearAgo))

@@ -54,9 +54,10 @@ var peerFaults = []fault{
 	}},
 	{"the hosts' configurations differ", func(_ *testing.T, first, second *host) {
 		first.edit("config.yaml", "/readyz, ", "/readyz, /healthz, ")
-		commands := second.advice("same-configuration", "overwrites the changes made on that host").commands()
-		first.run(strings.Replace(commands[0], "HOST", "$CONFIG "+second.address, 1))
-		second.run(commands[1])
+		update := second.advice("same-configuration", "kuberelay hosts update").commands()[0]
+		// This ssh runs the command for the second host's directory.
+		first.write("ssh", []byte(`exec sh -c "$2 --config=`+second.path("config.yaml")+`"`))
+		first.run(update + " $CONFIG --ssh='sh " + first.path("ssh") + "'")
 	}},
 }
 

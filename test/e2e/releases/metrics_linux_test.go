@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -118,9 +119,11 @@ var specificToProcess = []string{
 }
 
 // awaitSameSeries waits until two hosts have the same series, among them the wanted gauges. The current
-// host may have further metrics, but no further series of a released one, which would change a sum.
+// host may have new metrics, but no further series of a released one, which would change a sum or fire an alert.
 func awaitSameSeries(t *testing.T, when string, released, current *scrapedHost, want map[string]string) {
 	t.Helper()
+	program, err := os.ReadFile(released.program)
+	must(t, err)
 	patiently.UntilNil(t, "the same series "+when, func() error {
 		got := current.series()
 		for series, value := range want {
@@ -129,7 +132,10 @@ func awaitSameSeries(t *testing.T, when string, released, current *scrapedHost, 
 			}
 		}
 		before := released.series()
-		maps.DeleteFunc(got, func(series, _ string) bool { return !hasMetricOf(before, series) })
+		maps.DeleteFunc(got, func(series, _ string) bool {
+			_, inBoth := before[series]
+			return !inBoth && !definesMetric(program, series)
+		})
 		if diff := cmp.Diff(before, got); diff != "" {
 			return fmt.Errorf("(-released +current):\n%s", diff)
 		}
@@ -138,15 +144,14 @@ func awaitSameSeries(t *testing.T, when string, released, current *scrapedHost, 
 	})
 }
 
-// hasMetricOf reports whether one of all has the same metric name as a series.
-func hasMetricOf(all map[string]string, series string) bool {
-	name, _, _ := strings.Cut(series, "{")
-	for other := range all {
-		if other == name || strings.HasPrefix(other, name+"{") {
-			return true
-		}
+// definesMetric reports whether a program has the name of a series' metric. A scrape would not tell, because some
+// metrics are absent while all is well.
+func definesMetric(program []byte, series string) bool {
+	name, _, _ := strings.Cut(strings.TrimPrefix(series, "kuberelay_"), "{") // The program may add that prefix at run time.
+	for _, ofHistogram := range []string{"_bucket", "_sum", "_count"} {
+		name = strings.TrimSuffix(name, ofHistogram)
 	}
-	return false
+	return bytes.Contains(program, []byte(name))
 }
 
 func TestMetricsHaveTheSeriesOfTheLastRelease(t *testing.T) {

@@ -1,12 +1,10 @@
 package releases
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -101,7 +99,7 @@ func (h *scrapedHost) series() map[string]string {
 		switch {
 		case strings.HasPrefix(line, "# TYPE "):
 			kind = value
-		case !strings.HasPrefix(name, "kuberelay_"):
+		case !strings.HasPrefix(name, "kuberelay_"), slices.Contains(unreleased, name):
 		case slices.Contains(specificToProcess, name):
 			all[name] = kind
 		case kind == "gauge":
@@ -113,17 +111,17 @@ func (h *scrapedHost) series() map[string]string {
 	return all
 }
 
+// unreleased are the metrics that are new since the last release, and so are not compared. Add each new one here.
+var unreleased = []string{}
+
 // specificToProcess are the metrics whose labels or values depend on the build or the time of the start.
 var specificToProcess = []string{
 	"kuberelay_build_info", "kuberelay_panics_total", "kuberelay_config_last_reload_success_timestamp_seconds",
 }
 
-// awaitSameSeries waits until two hosts have the same series, among them the wanted gauges. The current
-// host may have new metrics, but no further series of a released one, which would change a sum or fire an alert.
+// awaitSameSeries waits until two hosts have the same series, among them the wanted gauges.
 func awaitSameSeries(t *testing.T, when string, released, current *scrapedHost, want map[string]string) {
 	t.Helper()
-	program, err := os.ReadFile(released.program)
-	must(t, err)
 	patiently.UntilNil(t, "the same series "+when, func() error {
 		got := current.series()
 		for series, value := range want {
@@ -131,27 +129,12 @@ func awaitSameSeries(t *testing.T, when string, released, current *scrapedHost, 
 				return fmt.Errorf("%s is %q, want %s", series, got[series], value)
 			}
 		}
-		before := released.series()
-		maps.DeleteFunc(got, func(series, _ string) bool {
-			_, inBoth := before[series]
-			return !inBoth && !definesMetric(program, series)
-		})
-		if diff := cmp.Diff(before, got); diff != "" {
-			return fmt.Errorf("(-released +current):\n%s", diff)
+		if diff := cmp.Diff(released.series(), got); diff != "" {
+			return fmt.Errorf("list a new metric in unreleased, and change no other (-released +current):\n%s", diff)
 		}
 		t.Logf("%s, both have the same %d series", when, len(got))
 		return nil
 	})
-}
-
-// definesMetric reports whether a program has the name of a series' metric. A scrape would not tell, because some
-// metrics are absent while all is well.
-func definesMetric(program []byte, series string) bool {
-	name, _, _ := strings.Cut(strings.TrimPrefix(series, "kuberelay_"), "{") // The program may add that prefix at run time.
-	for _, ofHistogram := range []string{"_bucket", "_sum", "_count"} {
-		name = strings.TrimSuffix(name, ofHistogram)
-	}
-	return bytes.Contains(program, []byte(name))
 }
 
 func TestMetricsHaveTheSeriesOfTheLastRelease(t *testing.T) {

@@ -28,7 +28,7 @@ To validate a file, run ` + "`kuberelay check`" + `, which lists every error wit
 
 The file and ` + "`host.yaml`" + ` may have anchors, aliases, merge keys (` + "`<<`" + `) and empty documents, but no tags. A mapping's own fields win over merged ones, and an earlier merge over a later one. All aliases together may stand for 1,000,000 keys and values, and 16 MiB of text.
 
-Ansible, Helm and Puppet rewrite values that have no quotes. kuberelay accepts what they make of large numbers (` + "`4.194304e+06`" + `) and of times with a zone. They also write the ` + "`socketMode`" + ` 0660 as 432, which kuberelay reads as 0660. Other modes can be ambiguous, so ` + "`kuberelay check`" + ` advises quotes for each.
+Ansible, Helm and Puppet rewrite values that have no quotes. kuberelay accepts what they make of large numbers (` + "`4.194304e+06`" + `) and of times with a zone. They also write the ` + "`socketMode`" + ` 0660 as 432, which kuberelay reads as 0660. Other modes are ambiguous, or are refused, as 384 for 0600 is. So ` + "`kuberelay check`" + ` advises quotes for each.
 
 The file contains no secrets. It refers to tokens and private keys by path. All paths must be absolute.
 

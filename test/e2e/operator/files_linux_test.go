@@ -57,6 +57,11 @@ func fileFaults() (all []fault) {
 		if got := h.run("cd $DIR; kuberelay gossip-key > next.key; stat -c '%u %a' next.key; rm next.key"); got != "61234 600\n" {
 			t.Errorf("its owner and mode are %s", got)
 		}
+	}}, fault{"an empty token file", func(_ *testing.T, h, _ *host) {
+		h.run("cp $DIR/prod.token token; : > $DIR/prod.token")
+		f := h.advice("files", "the next start would fail without credential prod")
+		h.run("cp token $DIR/prod.token")
+		h.follow(f)
 	}}, fault{"a damaged state file", func(_ *testing.T, h, _ *host) {
 		h.stop()
 		h.write("state/state.json", []byte("{"))

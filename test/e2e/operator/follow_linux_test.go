@@ -76,6 +76,7 @@ var notFollowedHere = map[string]string{
 	"kubectl config":     "it only shows more",
 	"is incomplete":      "it says what is affected",
 	"kuberelay requests": "it only shows more",
+	"hosts refuse":       "it names no command",
 
 	"--impersonation=legacy": "it needs API servers with a feature gate turned off",
 }

@@ -10,10 +10,26 @@ var peerFaults = []fault{
 		second.stop()
 		first.run("kuberelay gossip-key > $DIR/gossip.key; kuberelay reload $CONFIG")
 		second.start()
-		first.advice("gossip", "key is in "+first.path("gossip.key"))
+		f := first.advice("gossip", "key is in "+first.path("gossip.key"))
 		second.advice("gossip", "key is in "+second.path("gossip.key"))
 		second.awaitOutput("kuberelay status $CONFIG", "this host is alone")
+		first.update(second, f)
+	}},
+	{"a host without a host file has another key", func(_ *testing.T, first, second *host) {
+		first.stop()
+		first.run("cp $DIR/config.yaml before; kuberelay gossip-key > $DIR/gossip.key")
+		first.run("sed -i -E '/^hostFile:/d; s/[{](host|address)[}]/" + first.address + "/' $DIR/config.yaml")
+		first.edit("config.yaml", "\ngossip:", "\ngossip:\n  nodeName: "+first.address+"\n  peers: ["+second.address+"]")
+		first.start()
+		first.advice("gossip", "copy the newer of the two keys")
 		second.run("cp " + first.path("gossip.key") + " $DIR/gossip.key; kuberelay reload $CONFIG")
+		first.awaitHealth("same-configuration")
+		first.run("cp before $DIR/config.yaml")
+		first.restart()
+	}},
+	{"a new key is on only one host", func(_ *testing.T, first, second *host) {
+		first.run("kuberelay gossip-key > $DIR/gossip.key; kuberelay reload $CONFIG")
+		first.update(second, first.advice("keys", "is missing on "+second.address))
 	}},
 	{"a host does not accept its peer's network", func(_ *testing.T, first, second *host) {
 		first.edit("config.yaml", "\ngossip:", "\ngossip:\n  allowedCIDRs: ["+first.address+"/32]")
@@ -40,6 +56,7 @@ var peerFaults = []fault{
 		second.start()
 		first.advice("gossip", "was removed from the installation, but still runs")
 		second.follow(second.advice("gossip", "was removed from the installation"))
+		first.run("kuberelay hosts add $CONFIG --replace " + second.address + " > /dev/null") // as that command advises
 	}},
 	{"a host was added and never set up", func(t *testing.T, first, second *host) {
 		first.run("kuberelay hosts add $CONFIG " + first.address + "9 > unused.bundle; kuberelay reload $CONFIG")
@@ -54,11 +71,15 @@ var peerFaults = []fault{
 	}},
 	{"the hosts' configurations differ", func(_ *testing.T, first, second *host) {
 		first.edit("config.yaml", "/readyz, ", "/readyz, /healthz, ")
-		update := second.advice("same-configuration", "kuberelay hosts update").commands()[0]
-		// This ssh runs the command for the second host's directory.
-		first.write("ssh", []byte(`exec sh -c "$2 --config=`+second.path("config.yaml")+`"`))
-		first.run(update + " $CONFIG --ssh='sh " + first.path("ssh") + "'")
+		first.update(second, second.advice("same-configuration", "kuberelay hosts update"))
 	}},
+}
+
+// update runs the kuberelay hosts update that a finding advises, with an ssh that leads to the other host's directory.
+func (h *host) update(other *host, f finding) {
+	h.t.Helper()
+	h.write("ssh", []byte(`exec sh -c "$2 --config=`+other.path("config.yaml")+`"`))
+	h.run(f.commands()[0] + " $CONFIG --ssh='sh " + h.path("ssh") + "'")
 }
 
 // awaitHealthAlone waits until the doctor only remarks that there is no peer to relay through.

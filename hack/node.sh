@@ -13,4 +13,4 @@ command -v micromamba >/dev/null || missing "a real node needs micromamba, which
 # Docker's packages have containerd and runc too, and conflict with Debian's.
 provide containerd runc /usr/lib/cni/bridge:containernetworking-plugins ip:iproute2 iptables \
 	busybox:busybox-static zsh curl openssl
-exec go -C test/lab test -vet=off -count=1 -timeout=30m -parallel=8 -v ./nodetest "$@" -args -node
+exec go -C test/lab/nodetest test -vet=off -count=1 -timeout=30m -parallel=8 -v . "$@" -args -node

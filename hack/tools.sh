@@ -91,7 +91,7 @@ missing() {
 # folder's module and are run separately. The long form of verdicts is such a suite.
 packages_of() {
 	case $1 in
-	test/lab) echo . ./cmd/... ./internal/... ./nodetest ;;
+	test/lab) echo . ./cmd/... ./internal/... ;;
 	test/e2e) if [ -n "${KUBERELAY_E2E_LONG:-}" ]; then echo .; else echo . ./verdicts; fi ;;
 	*) echo ./... ;;
 	esac

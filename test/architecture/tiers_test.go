@@ -128,7 +128,7 @@ func TestTheTargetsThatPagesNameExist(t *testing.T) {
 
 // isSeparateSuite reports whether dir is a folder of a module that packages_of in hack/tools.sh omits.
 func isSeparateSuite(dir string) bool {
-	included, hasSuites := map[string][]string{"test/lab": {"cmd", "internal", "nodetest"}, "test/e2e": {"verdicts"}}[path.Dir(dir)]
+	included, hasSuites := map[string][]string{"test/lab": {"cmd", "internal"}, "test/e2e": {"verdicts"}}[path.Dir(dir)]
 	return hasSuites && !slices.Contains(included, path.Base(dir))
 }
 

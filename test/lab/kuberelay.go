@@ -49,12 +49,12 @@ func LastRelease() (string, error) {
 
 // BuildRelease compiles a release of kuberelay, such as v0.1.0, to the absolute path output. With -trimpath, Go's cache
 // serves each later build of that release, although its source is in another directory.
-func BuildRelease(ctx context.Context, version, output string) error {
+func BuildRelease(ctx context.Context, version, output string) (err error) {
 	source, err := os.MkdirTemp("", "kuberelay-release-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(source)
+	defer func() { err = errors.Join(err, os.RemoveAll(source)) }()
 	if err := ExtractRelease(ctx, version, source); err != nil {
 		return err
 	}

@@ -155,3 +155,12 @@ func exchange(client *http.Client, req *http.Request, out any) error {
 	}
 	return json.Unmarshal(b, out)
 }
+
+// FillClusterRole lets a built-in role such as view allow the verbs on all resources of the groups core and apps.
+// Such a role is empty otherwise, because the lab has no controller that aggregates its rules.
+func (l *Lab) FillClusterRole(ctx context.Context, name string, verbs ...string) error {
+	return l.Do(ctx, http.MethodPut, "/apis/"+rbacGroup+"/v1/clusterroles/"+name, map[string]any{
+		"metadata": map[string]any{"name": name},
+		"rules":    []any{map[string]any{"verbs": verbs, "apiGroups": []string{"", "apps"}, "resources": []string{"*"}}},
+	}, nil)
+}

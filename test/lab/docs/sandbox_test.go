@@ -141,6 +141,9 @@ func (s *sandbox) start(ctx context.Context) (err error) {
 	if err := s.cluster.CreatePod(ctx, "web"); err != nil {
 		return err
 	}
+	if err := s.cluster.FillClusterRole(ctx, "edit", "*"); err != nil {
+		return err
+	}
 	return s.furnish()
 }
 

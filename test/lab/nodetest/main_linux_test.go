@@ -25,7 +25,7 @@ var (
 	binary  = flag.String("binary", "", "the kuberelay program to test; default: one that is built now")
 	options = lab.Options{RealNode: true, Servers: 2, Log: os.Stderr}
 
-	cluster *lab.Lab // nil without -node
+	cluster *lab.Lab
 )
 
 // patience bounds each step. It allows for a busy machine.
@@ -39,6 +39,7 @@ func TestMain(m *testing.M) {
 	code, err := 0, error(nil)
 	switch {
 	case !*onNode:
+		err = errors.New("these tests start a real node: run make node")
 	case lab.Isolated():
 		code, err = runTests(m)
 	default:

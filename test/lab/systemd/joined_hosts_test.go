@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -135,11 +134,7 @@ func (h *host) becomeAdministrator() {
 	h.writeKubeconfig("/admin.kubeconfig", cluster.Token("admin"))
 	h.installKubectl()
 
-	// The lab has no controller that aggregates the rules of the role view.
-	must(t, cluster.Do(t.Context(), http.MethodPut, "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", map[string]any{
-		"metadata": map[string]any{"name": "view"},
-		"rules":    []any{map[string]any{"verbs": []string{"get", "list", "watch"}, "apiGroups": []string{"", "apps"}, "resources": []string{"*"}}},
-	}, nil))
+	must(t, cluster.FillClusterRole(t.Context(), "view", "get", "list", "watch"))
 
 	var forwarded, own []string
 	for i, s := range cluster.Servers {

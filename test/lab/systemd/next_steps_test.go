@@ -20,11 +20,7 @@ type nextSteps struct {
 func followNextSteps(first, second *host) {
 	t := first.t
 	n := nextSteps{t: t, first: first, second: second, laptop: newMachine(t, 4)}
-	// The lab has no controller that aggregates the rules of the role edit.
-	must(t, cluster.Do(t.Context(), http.MethodPut, "/apis/rbac.authorization.k8s.io/v1/clusterroles/edit", map[string]any{
-		"metadata": map[string]any{"name": "edit"},
-		"rules":    []any{map[string]any{"verbs": []string{"*"}, "apiGroups": []string{"", "apps"}, "resources": []string{"*"}}},
-	}, nil))
+	must(t, cluster.FillClusterRole(t.Context(), "edit", "*"))
 	for _, h := range []*host{first, second, n.laptop} {
 		h.trustIssuer()
 	}

@@ -36,7 +36,8 @@ func TestMain(m *testing.M) {
 		servePodPorts()
 	}
 	flag.Parse()
-	code, err := 0, error(nil)
+	var code int
+	var err error
 	switch {
 	case !*onNode:
 		err = errors.New("these tests start a real node: run make node")

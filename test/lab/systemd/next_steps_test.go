@@ -72,7 +72,7 @@ func (n nextSteps) connectLaptop() {
 // runJob runs the manual's job as on a new runner, which has no cache. The job creates a ConfigMap with the name.
 func (n nextSteps) runJob(name string) {
 	n.t.Helper()
-	job := strings.Replace(nthRecipe(n.t, "users.md", "Add a program", 2)[0], "configmap release", "configmap "+name, 1)
+	job := strings.Replace(nthRecipe(n.t, "users.md", "Add a program", 2)[0], "configmap from-ci", "configmap "+name, 1)
 	n.laptop.follow("export HOME=$(mktemp -d); " + job)
 	must(n.t, cluster.Do(n.t.Context(), http.MethodDelete, configMaps+"/"+name, nil, nil))
 }
@@ -80,7 +80,7 @@ func (n nextSteps) runJob(name string) {
 func (n nextSteps) addJob() {
 	n.administer(recipe(n.t, "users.md", "Add a program"))
 	n.first.copyTo(n.laptop, "ci.kubeconfig", "root:")
-	n.runJob("release")
+	n.runJob("from-ci")
 }
 
 // addToConfig puts a block's entries below the line of config.yaml with which the block begins.

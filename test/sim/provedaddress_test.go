@@ -84,10 +84,11 @@ func (s *apiServer) noteUIDShown(r *http.Request) {
 	}
 }
 
-// lacksUID reports whether a relay has yet to see the UID at its kubeconfig's server and at another.
+// lacksUID reports whether a relay's process has yet to see the UID at its kubeconfig's server and at another.
+// Until then, that server gets writes unverified: see SECURITY.md.
 func (r *relay) lacksUID() bool {
 	shown := r.shownUID.Load()
-	return r.running() != nil && (shown&1 == 0 || shown == 1)
+	return r.alive.Load() && (shown&1 == 0 || shown == 1)
 }
 
 // awaitAddresses waits until all API servers have their addresses: a daemon refuses to start

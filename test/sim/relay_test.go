@@ -31,6 +31,7 @@ type relay struct {
 	slow, lying atomic.Bool
 
 	shownUID atomic.Uint32 // a bit for each server that has returned the cluster's UID to the current process
+	alive    atomic.Bool   // that process exists, even if it only finishes its requests before it stops
 
 	// Only the operator's goroutine uses these.
 	settings  settings
@@ -132,6 +133,7 @@ func (r *relay) start() {
 		r.finding("it does not start", "%s: %v", r.name(), err)
 		return
 	}
+	r.alive.Store(true)
 	r.set(d)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -157,6 +159,7 @@ func (r *relay) kill() {
 	r.set(nil)
 	state, err := os.ReadFile(r.stateFile())
 	r.net.unplug(r.process, r.listeners...)
+	r.alive.Store(false)
 	r.life++
 	if err == nil {
 		_ = os.WriteFile(r.stateFile(), state, 0o600) // start reports that it is not there
@@ -191,6 +194,7 @@ func (r *relay) stop(quiet bool) {
 		r.finding("it does not stop in order", "%s: %v", r.name(), err)
 	}
 	r.net.unplug(r.process, r.listeners...)
+	r.alive.Store(false)
 }
 
 // drain takes an API server out of use, or puts it back.

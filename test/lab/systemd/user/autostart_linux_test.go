@@ -134,7 +134,7 @@ func TestAutostart(t *testing.T) {
 		}
 	})
 	step("a login that needs a person fails with advice", func(t *testing.T) {
-		const advice = " kuberelay login --context=sso in a terminal"
+		advice := " kuberelay login --kubeconfig=" + l.home + "/.kube/config --context=sso in a terminal"
 		l.want(t, advice, "kuberelay", "autostart", "--context=sso")
 		l.refused(t, owner, advice, "kubectl", "--context=sso-kuberelay", "get", "pods")
 		if out := l.want(t, "503", "sh", "-c", `curl -si $(kubectl config view --minify --context=sso-kuberelay -o 'jsonpath={..server}')/api`); strings.Contains(out, "Retry-After") {

@@ -87,7 +87,7 @@ func (i incident) judge(job string, fired []alert) error {
 		}
 		names[a.name] = true
 		if !expected && !*short { // on a busy machine, a pause of seconds is an outage of minutes
-			errs = append(errs, fmt.Errorf("%s: unexpected: %s", job, a.name))
+			errs = append(errs, fmt.Errorf("%s: unexpected after %.1f min: %s", job, a.after, a.name))
 		}
 	}
 	fmt.Printf("%-20s %-16s %s\n", i.name, job, strings.Join(slices.Sorted(maps.Keys(names)), ", "))

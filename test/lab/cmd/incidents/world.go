@@ -138,9 +138,11 @@ contexts: [{name: c, context: {cluster: c, user: u}}]
 clusters: [{name: c, cluster: {server: "https://%s", certificate-authority: %q}}]
 users: [{name: u, user: {token: %q}}]`
 
+// configFormat shortens a breaker's open times as the rules' times are. Otherwise, a breaker that stays open for
+// 15 s after an incident would leave one usable server for ten minutes of the rules.
 const configFormat = `apiVersion: kuberelay/v1alpha1
 kind: Configuration
-clusters: [{name: prod, kubeconfig: {path: %q}, servers: ["https://%s"], discovery: {mode: none}}]
+clusters: [{name: prod, kubeconfig: {path: %q}, servers: ["https://%s"], discovery: {mode: none}, breaker: {openFor: %s, maxOpenFor: %s}}]
 credentials: [{name: prod, tokenFile: %q}, {name: ci, tokenFile: %q}]
 policies: [{name: all, rules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"]}]}]
 listeners: [{name: team, address: %q, mode: shared, cluster: prod, identify: [bearer]}]
@@ -181,7 +183,8 @@ func (w *world) configure(s *service) {
 			h.servers = append(h.servers, w.address())
 		}
 		kubeconfig := w.file(name+".kubeconfig", fmt.Sprintf(kubeconfigFormat, h.servers[0], w.lab.CAFile(), w.lab.Token("admin")))
-		h.config = w.file(name+".yaml", fmt.Sprintf(configFormat, kubeconfig, h.servers[len(h.servers)-1], token, ciToken, h.listener, h.metrics,
-			filepath.Join(w.dir, name+".sock"), w.file(name+".audit", ""), h.gossip, name, s.hosts[1-n].gossip, key, &clients))
+		h.config = w.file(name+".yaml", fmt.Sprintf(configFormat, kubeconfig, h.servers[len(h.servers)-1], *minute/12, *minute,
+			token, ciToken, h.listener, h.metrics, filepath.Join(w.dir, name+".sock"), w.file(name+".audit", ""),
+			h.gossip, name, s.hosts[1-n].gossip, key, &clients))
 	}
 }

@@ -80,12 +80,13 @@ func (i incident) judge(job string, fired []alert) error {
 	names, pages := map[string]bool{}, 0
 	for _, a := range fired {
 		expected := slices.Contains(strings.Fields(i.warnings+" "+i.possible), a.name)
+		label := a.name
 		if a.critical {
 			pages++
 			expected = a.name == i.page && pages == 1 && a.after <= 10
-			a.name += fmt.Sprintf(" (pages after %.1f min)", a.after)
+			label += fmt.Sprintf(" (pages after %.1f min)", a.after)
 		}
-		names[a.name] = true
+		names[label] = true
 		if !expected && !*short { // on a busy machine, a pause of seconds is an outage of minutes
 			errs = append(errs, fmt.Errorf("%s: unexpected after %.1f min: %s", job, a.after, a.name))
 		}

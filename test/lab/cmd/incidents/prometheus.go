@@ -25,8 +25,13 @@ func shorten(rules string) string {
 		if strings.HasSuffix(text, "d") {
 			d *= 24
 		}
-		return fmt.Sprintf("%s%.0fms", parts[1], d.Minutes()*float64(minute.Milliseconds()))
+		return fmt.Sprintf("%s%dms", parts[1], shortened(d).Milliseconds())
 	})
+}
+
+// shortened returns how long a time of the rules lasts on the real clock.
+func shortened(d time.Duration) time.Duration {
+	return time.Duration(d.Minutes() * float64(*minute)).Round(time.Millisecond)
 }
 
 func (w *world) startPrometheus(ctx context.Context) error {

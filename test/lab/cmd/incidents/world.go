@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
 
@@ -138,8 +139,6 @@ contexts: [{name: c, context: {cluster: c, user: u}}]
 clusters: [{name: c, cluster: {server: "https://%s", certificate-authority: %q}}]
 users: [{name: u, user: {token: %q}}]`
 
-// configFormat shortens a breaker's open times as the rules' times are. Otherwise, a breaker that stays open for
-// 15 s after an incident would leave one usable server for ten minutes of the rules.
 const configFormat = `apiVersion: kuberelay/v1alpha1
 kind: Configuration
 clusters: [{name: prod, kubeconfig: {path: %q}, servers: ["https://%s"], discovery: {mode: none}, breaker: {openFor: %s, maxOpenFor: %s}}]
@@ -175,6 +174,9 @@ func (w *world) configure(s *service) {
 	_, _ = rand.Read(secret) // never fails
 	key, token := w.file(s.job+".key", string(secret)), w.file("token", w.lab.Token("relay"))
 	ciToken := w.file(ciTokenFile, w.lab.Token("relay"))
+	// The defaults, shortened like the rules' times. Otherwise, a breaker could stay open for ten minutes of the
+	// rules after an incident, and KuberelayNoRedundancy would fire.
+	openFor, maxOpenFor := shortened(5*time.Second), shortened(time.Minute)
 	s.hosts[0].gossip, s.hosts[1].gossip = w.address(), w.address()
 	for n := range s.hosts {
 		h, name := &s.hosts[n], fmt.Sprint(s.job, n)
@@ -183,7 +185,7 @@ func (w *world) configure(s *service) {
 			h.servers = append(h.servers, w.address())
 		}
 		kubeconfig := w.file(name+".kubeconfig", fmt.Sprintf(kubeconfigFormat, h.servers[0], w.lab.CAFile(), w.lab.Token("admin")))
-		h.config = w.file(name+".yaml", fmt.Sprintf(configFormat, kubeconfig, h.servers[len(h.servers)-1], *minute/12, *minute,
+		h.config = w.file(name+".yaml", fmt.Sprintf(configFormat, kubeconfig, h.servers[len(h.servers)-1], openFor, maxOpenFor,
 			token, ciToken, h.listener, h.metrics, filepath.Join(w.dir, name+".sock"), w.file(name+".audit", ""),
 			h.gossip, name, s.hosts[1-n].gossip, key, &clients))
 	}

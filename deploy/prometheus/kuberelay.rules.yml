@@ -293,7 +293,9 @@ groups:
         0.001
       )
   # It begins after 4 minutes and three failures, and only within a minute of a failure that pages.
-  # It then lasts through pauses between requests. It is silent while another alert pages.
+  # It then lasts through pauses between requests. It is silent while another alert pages. Quiet hosts
+  # learn of a refused credential one by one, so it also does not begin while KuberelayClusterUnavailable
+  # is pending, which lasts at most 2 minutes.
   - alert: KuberelayErrorRatioHigh
     expr: |
       last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[5m]) > 0.05
@@ -311,6 +313,7 @@ groups:
               or kuberelay_isolated_errors_total - kuberelay_isolated_errors_total offset 1m > 0
             )
           )
+          unless on (job, cluster) ALERTS{alertname="KuberelayClusterUnavailable", alertstate="pending"}
         )
         or ALERTS{alertname="KuberelayErrorRatioHigh", alertstate="firing"}
       )

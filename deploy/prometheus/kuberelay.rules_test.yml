@@ -1549,6 +1549,36 @@ tests:
         summary: "No host can serve cluster prod."
         description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
+- name: three quiet hosts learn of removed roles from a request each, which pages once
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '1x5 0x15'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x5 1x3 2x3 3x6'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-2:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-2:9801", cluster="prod"}', values: '1x7 0x13'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-2:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x7 1x3 2x3 3x4'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-3:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-3:9801", cluster="prod"}', values: '1x8 0x12'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-3:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x8 1x3 2x3 3x3'}
+  promql_expr_test:
+  - expr: count by (alertname) (last_over_time(ALERTS{cluster="prod", severity="critical", alertstate="firing"}[20m]))
+    eval_time: 20m
+    exp_samples: [{labels: '{alertname="KuberelayClusterUnavailable"}', value: 1}]
+- name: requests keep failing, and no host can serve for 2 minutes at a time
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '1x6 0 0 1 0 0 1 0 0 1 0 0 1 0 0'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x5 60+60x15'}
+  promql_expr_test:
+  - expr: ALERTS{cluster="prod", severity="critical", alertstate="firing"}
+    eval_time: 12m
+    exp_samples: &failing_requests_page
+    - {labels: 'ALERTS{alertname="KuberelayErrorRatioHigh", alertstate="firing", severity="critical", job="kuberelay", cluster="prod"}', value: 1}
+  - expr: ALERTS{cluster="prod", severity="critical", alertstate="firing"}
+    eval_time: 14m
+    exp_samples: *failing_requests_page
 - name: the last undrained host dies, which pages once for all clusters
   interval: 1m
   input_series:

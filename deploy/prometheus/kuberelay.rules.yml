@@ -292,28 +292,35 @@ groups:
         - job_cluster:kuberelay_requests_not_paging:rate2m,
         0.001
       )
-  # It begins after 4 minutes and three failures, and only within a minute of a failure that pages.
-  # It then lasts through pauses between requests. It is silent while another alert pages. Quiet hosts
-  # learn of a refused credential one by one, so it also does not begin while KuberelayClusterUnavailable
-  # is pending, which lasts at most 2 minutes.
+  # Present after 4 minutes and three failures, and only within a minute of a failure that pages.
+  - record: job_cluster:kuberelay_requests_failed_paging:sustained4m
+    expr: |
+      min_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[4m]) > 0.05
+      and last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[3m] offset 4m) > 0.05
+      and sum by (job, cluster) (increase(kuberelay_request_outcomes_total{outcome=~"failed.*"}[10m]) or -increase(kuberelay_isolated_errors_total[10m])) > 2.5
+      and on (job, cluster) kuberelay_request_outcomes_total{outcome=~"failed.*"} > kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m
+      unless (
+        sum by (job, cluster) (kuberelay_request_outcomes_total{outcome=~"failed.*"} - kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m > 0)
+        <= sum by (job, cluster) (
+          kuberelay_unshared_credential_failures_total - kuberelay_unshared_credential_failures_total offset 1m > 0
+          and on (job, cluster) job_cluster:kuberelay_requests_not_paging:rate2m > 0
+          or kuberelay_isolated_errors_total - kuberelay_isolated_errors_total offset 1m > 0
+        )
+      )
+  # It begins with the series above, or 2 minutes later if KuberelayClusterUnavailable is pending then:
+  # quiet hosts learn of a refused credential one by one. It lasts through pauses between requests,
+  # and is silent while another alert pages.
   - alert: KuberelayErrorRatioHigh
     expr: |
       last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[5m]) > 0.05
       and on (job, cluster) (
         (
-          min_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[4m]) > 0.05
-          and last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[3m] offset 4m) > 0.05
-          and sum by (job, cluster) (increase(kuberelay_request_outcomes_total{outcome=~"failed.*"}[10m]) or -increase(kuberelay_isolated_errors_total[10m])) > 2.5
-          and on (job, cluster) kuberelay_request_outcomes_total{outcome=~"failed.*"} > kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m
-          unless (
-            sum by (job, cluster) (kuberelay_request_outcomes_total{outcome=~"failed.*"} - kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m > 0)
-            <= sum by (job, cluster) (
-              kuberelay_unshared_credential_failures_total - kuberelay_unshared_credential_failures_total offset 1m > 0
-              and on (job, cluster) job_cluster:kuberelay_requests_not_paging:rate2m > 0
-              or kuberelay_isolated_errors_total - kuberelay_isolated_errors_total offset 1m > 0
-            )
-          )
+          job_cluster:kuberelay_requests_failed_paging:sustained4m
           unless on (job, cluster) ALERTS{alertname="KuberelayClusterUnavailable", alertstate="pending"}
+        )
+        or (
+          job_cluster:kuberelay_requests_failed_paging:sustained4m offset 2m
+          and on (job, cluster) ALERTS{alertname="KuberelayClusterUnavailable", alertstate="pending"} offset 2m
         )
         or ALERTS{alertname="KuberelayErrorRatioHigh", alertstate="firing"}
       )

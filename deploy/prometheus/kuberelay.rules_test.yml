@@ -1572,13 +1572,21 @@ tests:
   - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="prod"}', values: '1x6 0 0 1 0 0 1 0 0 1 0 0 1 0 0'}
   - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x5 60+60x15'}
   promql_expr_test:
-  - expr: ALERTS{cluster="prod", severity="critical", alertstate="firing"}
+  - expr: count by (alertname) (ALERTS{cluster="prod", severity="critical", alertstate="firing"})
     eval_time: 12m
-    exp_samples: &failing_requests_page
-    - {labels: 'ALERTS{alertname="KuberelayErrorRatioHigh", alertstate="firing", severity="critical", job="kuberelay", cluster="prod"}', value: 1}
-  - expr: ALERTS{cluster="prod", severity="critical", alertstate="firing"}
+    exp_samples: [{labels: '{alertname="KuberelayErrorRatioHigh"}', value: 1}]
+  - expr: count by (alertname) (ALERTS{cluster="prod", severity="critical", alertstate="firing"})
     eval_time: 14m
-    exp_samples: *failing_requests_page
+    exp_samples: [{labels: '{alertname="KuberelayErrorRatioHigh"}', value: 1}]
+- name: no API server is ready for a moment, just as the last of three rare requests fails
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="a", state="READY"}', values: '1x13 0 0 1x4'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x5 1x3 2x3 3x6'}
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{cluster="prod", severity="critical", alertstate="firing"})
+    eval_time: 16m
+    exp_samples: [{labels: '{alertname="KuberelayErrorRatioHigh"}', value: 1}]
 - name: the last undrained host dies, which pages once for all clusters
   interval: 1m
   input_series:

@@ -184,8 +184,7 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 // A failed scrape empties every selector without a range.
 func TestAlertsReadScrapedSeriesOverARange(t *testing.T) {
 	exempt := map[string]string{
-		"KuberelayAbsent":         "it is about missing series",
-		"KuberelayErrorRatioHigh": "it needs current samples only to begin",
+		"KuberelayAbsent": "it is about missing series",
 	}
 	subquery := regexp.MustCompile(`\(\w+ - time\(\)\)\[\w+:\]`)
 	selector := regexp.MustCompile(`(?:^|[^:\w])((?:kuberelay|process)_\w+)(?:\{[^}]*\})?(\[?)`)

@@ -27,10 +27,11 @@ step() {
 }
 
 # summary prints each step's result and then the count of all tests. It fails if a step has
-# failed, or has skipped something that .ci/expected-skips does not name.
+# failed, or has skipped something that .ci/expected-skips does not name. Only .ci/run advises to
+# shorten that list: a nightly part runs more than the step of the same name.
 summary() {
 	echo "=== summary after $SECONDS s"
-	awk '
+	awk -v tier="${0##*/}" '
 		FILENAME == ARGV[1] { if (/^[^#]/) expected[$0] = 1; next }
 		FILENAME == ARGV[2] {
 			if ($0 in expected) { skipped++; delete expected[$0] }
@@ -46,7 +47,7 @@ summary() {
 		END {
 			for (line in expected) {
 				split(line, words)
-				if (ok[words[1]]) print "no longer skipped, so remove it from .ci/expected-skips: " line
+				if (tier == "run" && ok[words[1]]) print "no longer skipped, so remove it from .ci/expected-skips: " line
 			}
 			if (lines) printf "These were skipped. Provide what they need, or add these lines to .ci/expected-skips:\n%s", lines
 			printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped

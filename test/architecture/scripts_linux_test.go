@@ -76,6 +76,7 @@ func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
 		{name: "the named parts run", command: "FIRST_SEED=70 .ci/nightly mesh explore-sim", make: `echo "$@"`, ok: true, want: `\nsuite NAME=mesh\n=== mesh: ok after \d+ s\n.*-seed=70\n.*\n2 passed, 0 failed, 0 skipped$`},
 		{name: "no part that gates has new seeds", command: "FIRST_SEED=7777 .ci/nightly", make: `case $* in *7777* | fuzz) exit 1; esac`, ok: true, want: `\nok +sim `},
 		{name: "a part skips a test", command: ".ci/nightly mesh", make: `echo "    --- SKIP: TestA/b (0.00s)"`, want: `\nFAILED mesh .*\nmesh TestA/b\n`},
+		{name: "a part runs what its step skips", command: ".ci/nightly stacked", expected: "stacked TestA", ok: true, want: `\nok +stacked .*\n1 passed, 0 failed, 0 skipped$`},
 		{name: "a part does not exist", command: ".ci/nightly mesh mush", want: `^error: there is no part "mush"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

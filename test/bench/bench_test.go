@@ -163,10 +163,27 @@ func TestFlags(t *testing.T) {
 		t.Errorf("error %v, want one that says how to get it", err)
 	}
 	for _, args := range [][]string{{"-rounds", "0"}, {"extra"}, {"-only", "get,lost"}, {"-duration", "1ms"}, {"-page", "doc.go"},
-		{"-page", "../../docs/performance.md", "-only", "get"}, {"-overhead"}} {
+		{"-page", "../../docs/performance.md", "-only", "get"}, {"-overhead"}, {"-half", "third"}} {
 		if _, err := parseFlags(args); err == nil {
 			t.Errorf("%v was accepted", args)
 		}
+	}
+}
+
+func TestTheHalvesHaveEveryPartOnce(t *testing.T) {
+	selected := func(args ...string) (names []string) {
+		c, err := parseFlags(args)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range c.selected() {
+			names = append(names, p.name)
+		}
+		return names
+	}
+	first, second := selected("-half=first"), selected("-half=second")
+	if all := selected(); !slices.Equal(slices.Concat(first, second), all) {
+		t.Errorf("the halves are %v and %v, want %v", first, second, all)
 	}
 }
 

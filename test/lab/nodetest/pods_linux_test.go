@@ -235,12 +235,14 @@ func TestAKubeletsLoadBalancer(t *testing.T) {
 
 	check(t, servers[0].Cont())
 	check(t, servers[0].WaitReady(step(t)))
+	logged := len(p.Stderr.String())
 	check(t, servers[1].Stop())
 	defer func() { check(t, servers[1].Cont()); check(t, servers[1].WaitReady(step(t))) }()
 	began := time.Now()
 	check(t, cluster.Node.Run(step(t), lab.Pod{Name: "through-the-other", Script: "sleep 1000"}))
 	t.Logf("the kubelet has run a new pod %v after its server froze", time.Since(began).Round(time.Second))
-	if !strings.Contains(p.Stderr.String(), "DOWN") {
-		t.Error("kuberelay has not noticed a frozen server")
-	}
+	// kuberelay resets the kubelet's connection first, so the pod can run before the server is DOWN.
+	eventually(t, "kuberelay has noticed the frozen server", func() bool {
+		return strings.Contains(p.Stderr.String()[logged:], "DOWN")
+	})
 }

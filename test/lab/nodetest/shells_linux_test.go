@@ -81,8 +81,10 @@ func TestSearchFindsWhatWasTyped(t *testing.T) {
 		for _, columns := range sized([]int{47}, []int{0, 20, 47, 80, 133}) {
 			w := openWindow(t, host.kubectl(t, "exec", "-it", "shells", "--", shell), columns)
 			w.converse("", "# ")
-			if columns != 0 { // the window's size can reach the pod after the first prompt, and no person types that early
-				w.converse(fmt.Sprintf("until stty size | grep -q ' %d$'; do sleep .1; done; echo sized$((1))\r", columns), "sized1")
+			// The window's size can reach the pod after the first prompt, and no person types that early.
+			// zsh misses a size that arrives while it starts, and would overwrite its own long lines.
+			if columns != 0 {
+				w.converse(fmt.Sprintf("until stty size | grep -q ' %d$'; do sleep .1; done; kill -WINCH $$; echo sized$((1))\r", columns), "sized1")
 				w.converse("", "# ")
 			}
 			enter := func(keys, command string) {

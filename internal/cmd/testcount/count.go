@@ -44,6 +44,10 @@ type counter struct {
 	parent map[key]bool // has subtests
 	broken map[key]bool // has failed, or a subtest has
 	tests  map[string]int
+
+	// afterPass is, by package, what followed the result of the last test that passed. go test -json
+	// attributes to that test the last words of a process that ends without a panic.
+	afterPass map[string]string
 }
 
 func newCounter(out io.Writer) *counter {
@@ -54,6 +58,8 @@ func newCounter(out io.Writer) *counter {
 		parent: map[key]bool{},
 		broken: map[key]bool{},
 		tests:  map[string]int{},
+
+		afterPass: map[string]string{},
 	}
 }
 
@@ -154,7 +160,8 @@ func (c *counter) testEnded(k key, e event) {
 	if took := seconds(e.Elapsed); e.Action == "pass" && above.test == "." && took >= slow {
 		fmt.Fprintf(c.out, "     %s %s (%s)\n", k.pkg, k.test, took.Round(100*time.Millisecond))
 	}
-	c.take(k)
+	_, result, _ := strings.Cut(c.take(k), "--- PASS: ")
+	_, c.afterPass[k.pkg], _ = strings.Cut(result, "\n")
 }
 
 func (c *counter) packageEnded(k key, e event) {
@@ -178,6 +185,7 @@ func (c *counter) packageEnded(k key, e event) {
 		if b := c.builds[e.FailedBuild]; b != nil {
 			fmt.Fprint(c.out, b)
 		}
+		fmt.Fprint(c.out, c.afterPass[k.pkg])
 		for _, of := range slices.SortedFunc(maps.Keys(c.output), func(a, b key) int { return strings.Compare(a.test, b.test) }) {
 			if of.pkg == k.pkg {
 				fmt.Fprint(c.out, c.output[of])

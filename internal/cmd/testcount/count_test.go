@@ -119,6 +119,16 @@ func TestCounter(t *testing.T) {
 			want: "FAIL a  300ms\nfatal error: all goroutines are asleep\n0 passed, 1 failed, 0 skipped\n",
 		},
 		{
+			name: "a process that exits in a test, after a parallel one has passed",
+			events: `{"Action":"output","Package":"a","Test":"TestX","Output":"    x_test.go:1: fine\n"}
+{"Action":"output","Package":"a","Test":"TestX","Output":"--- PASS: TestX (0.10s)\n"}
+{"Action":"output","Package":"a","Test":"TestX","Output":"the clock has stood still\n"}
+{"Action":"pass","Package":"a","Test":"TestX","Elapsed":0.1}
+{"Action":"fail","Package":"a","Elapsed":0.3}
+`,
+			want: "FAIL a  300ms\nthe clock has stood still\n1 passed, 1 failed, 0 skipped\n",
+		},
+		{
 			name: "a skipped test is named with its reason",
 			events: `{"Action":"output","Package":"a","Test":"TestX","Output":"    x_test.go:1: no network\n"}
 {"Action":"skip","Package":"a","Test":"TestX"}

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"hash/fnv"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -71,8 +73,30 @@ func (w *world) newConnection(n int, label string) *customer {
 	_, _ = io.WriteString(h, label) // never fails
 	c.random = rand.New(rand.NewPCG(w.Seed, h.Sum64()))
 	dial := w.net.dialFrom(newProcess(label, "127.0.0.1"))
-	c.http = &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dial, DisableCompression: true}}
+	dialChecked := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return checkedConn{conn, c}, nil
+	}
+	c.http = &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dialChecked, DisableCompression: true}}
 	return c
+}
+
+// checkedConn notices that a relay has taken the rest of a body for the next request. The transport hides
+// that: the error arrives on an idle connection, which it just closes.
+type checkedConn struct {
+	net.Conn
+	client *customer
+}
+
+func (c checkedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if bytes.Contains(p[:n], []byte("malformed request line")) {
+		c.client.finding("a body read as a request", "%s got %.200q", c.client.label, p[:n])
+	}
+	return n, err
 }
 
 // connections makes further connections of the client.

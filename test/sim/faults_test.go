@@ -14,7 +14,7 @@ var mutants = []mutant{
 	{
 		"a body is still read when its request has been answered",
 		"internal/http/h1server/conn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
-		"standstill",
+		"a body read as a request",
 	},
 
 	// Writes.

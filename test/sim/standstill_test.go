@@ -9,10 +9,12 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
-// Usually a world takes a tenth of a second.
-var standstill = flag.Duration("standstill", 90*time.Second, "how long a world may take on a real clock")
+// Usually a world takes a tenth of a second. Some long forms simulate hours, which takes a minute.
+var standstill = flag.Duration("standstill", time.Duration(testenv.Size(90, 600))*time.Second, "how long a world may take on a real clock")
 
 // exitStandstill is the exit code of a process whose world is stuck.
 const exitStandstill = 3

@@ -12,7 +12,7 @@ var mutants = []mutant{
 		"standstill",
 	},
 	{
-		"a body is still read when its request has been answered",
+		"the unread rest of a request's body stays on the connection",
 		"internal/http/h1server/conn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
 		"a body read as a request",
 	},

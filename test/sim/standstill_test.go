@@ -14,7 +14,7 @@ import (
 )
 
 // Usually a world takes a tenth of a second. Some long forms simulate hours, which takes a minute.
-var standstill = flag.Duration("standstill", time.Duration(testenv.Size(90, 600))*time.Second, "how long a world may take on a real clock")
+var standstill = flag.Duration("standstill", time.Duration(testenv.Size(90, 300))*time.Second, "how long a world may take on a real clock")
 
 // exitStandstill is the exit code of a process whose world is stuck.
 const exitStandstill = 3

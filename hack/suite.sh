@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs a suite that has no make target of its own: make suite NAME=mesh. Without a name, it lists
+# Runs a long form or another suite: make suite NAME=mesh. Without a name, it lists
 # the cases below with their ## comments. Most suites give further arguments (ARGS) to go test.
 set -euo pipefail
 cd "$(dirname "$0")/.."

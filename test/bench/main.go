@@ -84,7 +84,7 @@ func parseFlags(args []string) (config, error) {
 	fs.StringVar(&c.kubectl, "kubectl", "", "kubectl `binary` (default: the lab's, else the one in PATH, else built from test/lab/components)")
 	fs.StringVar(&c.before, "before", "", "an earlier kuberelay to compare with: a git `revision`, or a binary")
 	fs.Func("only", "the `parts` to run, comma-separated (default: all): "+strings.Join(parts, ", "), someOf(parts, &c.only))
-	fs.Func("half", "run only the `first` or the second half of the parts", func(which string) error {
+	fs.Func("half", "like -only with the `first` or the second half of the parts", func(which string) error {
 		half, ok := map[string][]string{"first": parts[:len(parts)/2], "second": parts[len(parts)/2:]}[which]
 		if !ok {
 			return errors.New("give first or second")

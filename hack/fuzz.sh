@@ -15,6 +15,16 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 corpus=$(go env GOCACHE)/fuzz
 
+# fuzz runs a target of the compiled tests. Go also minimizes each input that only adds coverage, so a
+# limit in seconds would leave a target with large inputs no time to try others.
+fuzz() {
+	"$work/test" -test.run='^$' -test.fuzz="^$1\$" -test.fuzztime="$time" -test.fuzzminimizetime=200x \
+		-test.fuzzcachedir="$corpus/$package" >"$work/log" 2>&1 && return
+	# Go 1.26 sometimes reports the end of the time as a failure (https://go.dev/issue/75804). It
+	# then saves a failing input without saying so, which is why the saved inputs decide.
+	grep -qx '    context deadline exceeded' "$work/log" && "$work/test" -test.run="^$1\$" >>"$work/log" 2>&1
+}
+
 echo "${#folders[@]} packages, $time for each target (the first time, every dependency is compiled again)"
 passed=0 failed=0
 for folder in "${folders[@]}"; do
@@ -25,8 +35,7 @@ for folder in "${folders[@]}"; do
 	fi
 	package=$(go -C "$folder" list .)
 	for target in $(cd "$folder" && "$work/test" -test.list='^Fuzz' | grep '^Fuzz'); do
-		if (cd "$folder" && "$work/test" -test.run='^$' -test.fuzz="^$target\$" -test.fuzztime="$time" \
-			-test.fuzzminimizetime=5s -test.fuzzcachedir="$corpus/$package") >"$work/log" 2>&1; then
+		if (cd "$folder" && fuzz "$target"); then
 			passed=$((passed + 1))
 			echo "ok   $folder $target  $(grep -o 'execs: [0-9]*' "$work/log" | tail -n 1)"
 		else

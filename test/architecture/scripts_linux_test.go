@@ -134,6 +134,24 @@ echo "Setting up dependency (1.0) ..."
 	c.expect(provide+"conflicting", false, `\npackages are missing`)
 }
 
+func TestTheEndOfTheFuzzTimeIsNoFailure(t *testing.T) {
+	c := newCheckout(t, "hack/fuzz.sh")
+	c.write("a/a_test.go", "func FuzzA\n")
+	c.write("bin/go", `#!/bin/bash
+[ "$3" != test ] || cp program "${*: -2:1}"
+`)
+	c.write("program", `#!/bin/sh
+case $* in
+*-test.list=*) echo FuzzA ;;
+*-test.fuzz=*) printf '%s\n' '--- FAIL: FuzzA (10.56s)' "    $ERROR"; exit 1 ;;
+*) exit "$SAVED_INPUTS_FAIL" ;;
+esac
+`)
+	c.expect("ERROR='context deadline exceeded' SAVED_INPUTS_FAIL=0 hack/fuzz.sh", true, `\n1 passed, 0 failed$`)
+	c.expect("ERROR='context deadline exceeded' SAVED_INPUTS_FAIL=1 hack/fuzz.sh", false, `\nFAIL a FuzzA\n`)
+	c.expect("ERROR='a_test.go:7: context deadline exceeded' SAVED_INPUTS_FAIL=0 hack/fuzz.sh", false, `\nFAIL a FuzzA\n`)
+}
+
 func TestHelpNamesEveryTarget(t *testing.T) {
 	c := newCheckout(t, "Makefile", suites, "hack/tools.sh")
 	help, _ := c.run("make help")

@@ -108,7 +108,7 @@ sim-incidents) ## Servers, hosts and credentials break in every way, on the simu
 	incidents() { GOGC=400 go test -tags=slow -count=1 -timeout=1h "$@" || failed=1; }
 	failed=0
 	incidents -run='^Test((Stream|Host)?Incidents$|RefusedCredential)' "$@" ./test/sim -args -all-incidents
-	incidents -run='^TestLongIncidents$' "$@" ./test/sim -args -all-incidents -standstill=10m # Its worlds last for hours.
+	incidents -run='^TestLongIncidents$' "$@" ./test/sim -args -all-incidents
 	exit "$failed"
 	;;
 incidents) ## Which alerts fire in real incidents; ARGS=-short for one.

@@ -70,9 +70,10 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 	t.Helper()
 	for moment := range *stageMoments {
 		dir := newDirectory(t)
-		done := watch(scenario{Seed: uint64(moment)})
-		t.Cleanup(func() { done() }) // synctest.Test does not return after a failure
+		watchdog := watch(scenario{Seed: uint64(moment)})
+		t.Cleanup(watchdog.stop) // synctest.Test does not return after a failure
 		synctest.Test(t, func(t *testing.T) {
+			watchdog.followClock()
 			w := &world{began: time.Now(), dir: dir, log: logger(t), scenario: scenario{
 				Seed: uint64(moment), Servers: p.servers, Relays: p.hosts, Relaying: p.relaying,
 				Attempts: config.DefaultCluster(cluster, config.Connection{}).Balancer.Retry.MaxAttempts,
@@ -95,7 +96,7 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 			time.Sleep(time.Duration(moment%3) * 700 * time.Millisecond)
 			test(s)
 		})
-		done()
+		watchdog.stop()
 	}
 }
 

@@ -59,7 +59,7 @@ type site struct {
 // visit makes a copy of a plan's world on a clock of its own, runs a func in it, and ends it. It
 // returns the findings.
 func visit(t *testing.T, p *plan, logger *zap.Logger, do func(s *site)) (findings []string) {
-	defer watch(scenario{Seed: p.seed})()
+	defer watch(scenario{Seed: p.seed}).stop()
 	defer func() {
 		if fault := recover(); fault != nil { // synctest panics if goroutines stay blocked
 			findings = append(findings, fmt.Sprintf("0s leaked: %v", fault))

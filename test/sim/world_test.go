@@ -107,7 +107,7 @@ type result struct {
 // run makes the world of a scenario, and ends it.
 func run(t *testing.T, s scenario, log *zap.Logger, p plant) (r *result) {
 	r = &result{}
-	defer watch(s)()
+	defer watch(s).stop()
 	defer func() {
 		if fault := recover(); fault != nil { // synctest panics if goroutines stay blocked
 			r.findings = append(r.findings, fmt.Sprintf("0s leaked: %v", fault))

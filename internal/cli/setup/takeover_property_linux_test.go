@@ -40,7 +40,7 @@ type randomOperator struct {
 
 func TestNoUpdateUndoesWhatItsSenderNeverHad(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range testenv.Size(6, 150) {
+	for seed := range testenv.Size(6, longTakeoverSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			o := &randomOperator{installation: newInstallation(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), seen: seen}
 			o.known = map[string]knowledge{}

@@ -1,0 +1,6 @@
+//go:build !race
+
+package setup
+
+// longTakeoverSeeds is the number of random installations in the long form.
+const longTakeoverSeeds = 150

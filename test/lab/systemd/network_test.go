@@ -12,6 +12,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -108,17 +111,26 @@ func (n *network) forward(port int, to string) error {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.listeners = append(n.listeners, l)
-		go func() {
-			for {
-				c, err := l.Accept()
-				if err != nil {
-					return
-				}
-				go pipe(c, to)
-			}
-		}()
+		go pipeAll(l, to)
 		return nil
 	})
+}
+
+// pipeAll pipes connections until the listener is closed. All tests share it, so it must outlast
+// one whose load uses up the file descriptors.
+func pipeAll(l net.Listener, to string) {
+	for {
+		c, err := l.Accept()
+		switch {
+		case err == nil:
+			go pipe(c, to)
+		case errors.Is(err, net.ErrClosed):
+			return
+		default:
+			fmt.Fprintln(os.Stderr, "the lab's network cannot forward a connection:", err)
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
 }
 
 func pipe(c net.Conn, to string) {
@@ -145,4 +157,25 @@ func command(name string, args ...string) error {
 		return fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
 	}
 	return nil
+}
+
+// failingListener returns its errors in turn.
+type failingListener struct {
+	net.Listener
+	errs []error
+}
+
+func (l *failingListener) Accept() (net.Conn, error) {
+	err := l.errs[0]
+	l.errs = l.errs[1:]
+	return nil, err
+}
+
+func TestForwardingOutlastsALackOfDescriptors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &failingListener{errs: []error{unix.EMFILE, net.ErrClosed}}
+		if pipeAll(l, ""); len(l.errs) > 0 {
+			t.Error("it stopped before the listener was closed")
+		}
+	})
 }

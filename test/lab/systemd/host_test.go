@@ -168,13 +168,16 @@ func (h *host) property(unit, name string) string {
 	return h.run("systemctl show --value --property=" + name + " " + unit)
 }
 
-// readyText matches the status of a service with all API servers READY, and
-// perhaps with peers.
-var readyText = regexp.MustCompile(`^3/3 API servers ready(, \d/\d peers)?$`)
-
 // awaitReady waits until the service runs and all API servers are READY.
 func (h *host) awaitReady() {
 	h.t.Helper()
+	h.awaitReadyExcept(0)
+}
+
+// awaitReadyExcept is like awaitReady while some servers are drained.
+func (h *host) awaitReadyExcept(drained int) {
+	h.t.Helper()
+	readyText := regexp.MustCompile(fmt.Sprintf(`^%d/3 API servers ready(, \d/\d peers)?$`, 3-drained))
 	h.await("kuberelay to be ready", time.Minute, func() string {
 		state, status := h.property("kuberelay", "ActiveState"), h.property("kuberelay", "StatusText")
 		if state == "active" && readyText.MatchString(status) {

@@ -80,12 +80,12 @@ func differs(hosts []*host, states map[string]string) string {
 }
 
 // awaitPeers waits until all hosts see all others alive, according to kuberelay
-// status and systemctl status.
-func awaitPeers(t *testing.T, hosts []*host) {
+// status and systemctl status. The latter does not count drained servers as ready.
+func awaitPeers(t *testing.T, hosts []*host, drained int) {
 	t.Helper()
 	hosts[0].await("all to see each other", time.Minute, func() string { return differs(hosts, nil) })
 	for _, h := range hosts {
-		h.awaitStatusLine("3/3 API servers ready, 2/2 peers")
+		h.awaitStatusLine(fmt.Sprintf("%d/3 API servers ready, 2/2 peers", 3-drained))
 	}
 }
 

@@ -37,7 +37,7 @@ func (h *host) gossip(key string) string {
 }
 
 func seeEachOther(t *testing.T, hosts []*host) {
-	awaitPeers(t, hosts)
+	awaitPeers(t, hosts, 0)
 	for _, h := range hosts {
 		t.Log(h.run("kuberelay status | grep -A3 ^PEER; systemctl --no-pager status kuberelay 2>/dev/null | grep Status:"))
 		// Exactly one TCP and one UDP socket listen on the gossip port.
@@ -197,16 +197,16 @@ func shutDownAndBack(t *testing.T, hosts []*host) {
 	})
 	for _, h := range rest {
 		t.Logf("host %d knew %v after the shutdown began", h.index, h.happened("peer", third.name, "left").Sub(began).Round(100*time.Millisecond))
-		h.awaitStatusLine("3/3 API servers ready, 1/2 peers")
+		h.awaitStatusLine("2/3 API servers ready, 1/2 peers") // one is drained
 	}
 	rest[0].run("kuberelay undrain prod " + server(1) + " && kuberelay drain prod " + server(0))
 	rest[1].run("kuberelay revoke load --lift && kuberelay revoke alice --for=1h")
 	awaitDecided(t, rest, []string{server(0)}, []string{"alice"})
 
 	third.powerOn()
-	third.awaitReady()
+	third.awaitReadyExcept(1)
 	began = time.Now()
-	awaitPeers(t, hosts)
+	awaitPeers(t, hosts, 1)
 	t.Logf("all see each other %v after host 3 was ready", time.Since(began).Round(100*time.Millisecond))
 	awaitDecided(t, hosts, []string{server(0)}, []string{"alice"})
 	third.answersKubectl(third.address)

@@ -87,7 +87,7 @@ func floats(t *testing.T, hosts []*host) {
 		first.await("host 1 to have the address back", 30*time.Second, first.misses)
 		first.answersKubectl(floating)
 	}
-	awaitPeers(t, hosts)
+	awaitPeers(t, hosts, 0)
 }
 
 func powerLost(t *testing.T, hosts []*host) {
@@ -134,9 +134,9 @@ func powerLost(t *testing.T, hosts []*host) {
 func powerBack(t *testing.T, hosts []*host) {
 	first := hosts[0]
 	first.powerOn()
-	first.awaitReady()
+	first.awaitReadyExcept(1)
 	began := time.Now()
-	awaitPeers(t, hosts)
+	awaitPeers(t, hosts, 1)
 	t.Logf("all see each other %v after host 1 was ready", time.Since(began).Round(100*time.Millisecond))
 	awaitDecided(t, hosts, []string{server(2)}, nil)
 	for _, h := range hosts {

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// Round robin without slow start leaves 63 % at one server. The limit allows for chance.
+// Round robin without slow start leaves 63 % at one server. The limit allows for chance, which no seed can
+// remove because each pool has its own hash: with this many nodes, it is over five standard deviations away.
 func TestConnectionsSpreadAfterARollingRestart(t *testing.T) {
-	const nodes, limit = 900, 900 * 3 / 4
+	const nodes, limit = 4500, 4500 * 3 / 4
 	for _, policy := range Policies() {
 		for _, processes := range []int{1, nodes} {
 			synctest.Test(t, func(t *testing.T) {

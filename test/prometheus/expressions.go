@@ -18,6 +18,10 @@ type expression struct {
 	shows bool
 }
 
+// sustainedFailures records the condition of KuberelayErrorRatioHigh. Like an alert, it has a value
+// only after minutes of failures, which the rules' own tests and the suite incidents provide.
+const sustainedFailures = "job_cluster:kuberelay_requests_failed_paging:sustained4m"
+
 // readExpressions reads those of the rules and of the dashboard, with the
 // dashboard's variables filled in.
 func readExpressions(rules, dashboard string) ([]expression, error) {
@@ -49,7 +53,7 @@ func readRules(file string) (all []expression, err error) {
 	}
 	for _, g := range parsed.Groups {
 		for _, r := range g.Rules {
-			all = append(all, expression{where: r.Alert + r.Record, text: r.Expr, shows: r.Record != ""})
+			all = append(all, expression{where: r.Alert + r.Record, text: r.Expr, shows: r.Record != "" && r.Record != sustainedFailures})
 		}
 	}
 	return all, nil

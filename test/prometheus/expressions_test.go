@@ -45,7 +45,7 @@ func TestExpressionsOfTheRepositoryAreRead(t *testing.T) {
 		if strings.Contains(e.text, "$") {
 			t.Errorf("%s: a variable is left in %s", e.where, e.text)
 		}
-		if e.shows != (kind != "alert" && kind != "annotation") {
+		if e.shows != (kind != "alert" && kind != "annotation" && e.where != sustainedFailures) {
 			t.Errorf("%s: has to show something: %v", e.where, e.shows)
 		}
 	}

@@ -116,7 +116,7 @@ func (s *server) check(ctx context.Context, expressions []expression) error {
 		ask(e.where, e.text, e.shows, true)
 		for _, selected := range e.selectors() {
 			if !asked[selected] {
-				ask(e.where, selected, true, false)
+				ask(e.where, selected, selected != sustainedFailures, false)
 			}
 		}
 	}

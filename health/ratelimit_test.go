@@ -68,6 +68,7 @@ func TestAwaitProbeReturnsOnAResultOrTransition(t *testing.T) {
 		b.until(time.Minute)
 		b.prober.set("b", frozen)
 		for id, want := range map[string]State{"a": Ready, "b": Suspect} {
+			b.until(time.Since(b.start) + ms) // a probe that ends at the same instant would count
 			since := time.Now()
 			if !b.group.AwaitProbe(b.t.Context(), id, since) || b.group.State(id) != want || time.Since(since) > 1100*ms {
 				t.Errorf("%s is %s after %v, want %s", id, b.group.State(id), time.Since(since), want)

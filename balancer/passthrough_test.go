@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Round robin without slow start leaves 63 % at one server. The limit allows for chance, which no seed can
-// remove because each pool has its own hash: with this many nodes, it is over five standard deviations away.
+// Round robin without slow start leaves 63 % at one server. A pool's hash cannot be seeded, so there are
+// enough nodes to put the limit over five standard deviations above the mean.
 func TestConnectionsSpreadAfterARollingRestart(t *testing.T) {
 	const nodes, limit = 4500, 4500 * 3 / 4
 	for _, policy := range Policies() {

@@ -80,8 +80,9 @@ func TestTheWatchdogWaitsWhileTheClockAdvances(t *testing.T) {
 		for _, after := range []time.Duration{*standstill / 2, *standstill * 3 / 2} {
 			time.AfterFunc(after, func() { w.advanced.Store(true) })
 		}
-		if !w.awaitStandstill(t.Context()) || time.Since(began) != 3**standstill {
-			t.Errorf("it gave up after %v, want %v", time.Since(began), 3**standstill)
+		stuck := w.awaitStandstill(t.Context())
+		if took, want := time.Since(began), *standstill*3; !stuck || took != want {
+			t.Errorf("standstill is %t after %v, want true after %v", stuck, took, want)
 		}
 	})
 }

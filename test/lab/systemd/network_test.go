@@ -111,14 +111,14 @@ func (n *network) forward(port int, to string) error {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.listeners = append(n.listeners, l)
-		go pipeAll(l, to)
+		go pipeAll(l, to, os.Stderr)
 		return nil
 	})
 }
 
 // pipeAll pipes connections until the listener is closed. All tests share it, so it must outlast
 // one whose load uses up the file descriptors.
-func pipeAll(l net.Listener, to string) {
+func pipeAll(l net.Listener, to string, log io.Writer) {
 	for {
 		c, err := l.Accept()
 		switch {
@@ -127,7 +127,9 @@ func pipeAll(l net.Listener, to string) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
-			fmt.Fprintln(os.Stderr, "the lab's network cannot forward a connection:", err)
+			fmt.Fprintln(log, "the lab's network cannot forward a connection:", err)
+			// Back off, as net/http does: Accept fails at once until a descriptor is free,
+			// and nothing signals that.
 			time.Sleep(100 * time.Millisecond)
 		}
 	}
@@ -174,8 +176,13 @@ func (l *failingListener) Accept() (net.Conn, error) {
 func TestForwardingOutlastsALackOfDescriptors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &failingListener{errs: []error{unix.EMFILE, net.ErrClosed}}
-		if pipeAll(l, ""); len(l.errs) > 0 {
+		var log strings.Builder
+		pipeAll(l, "", &log)
+		if len(l.errs) > 0 {
 			t.Error("it stopped before the listener was closed")
+		}
+		if !strings.Contains(log.String(), unix.EMFILE.Error()) {
+			t.Errorf("it logged %q, want the error", log.String())
 		}
 	})
 }

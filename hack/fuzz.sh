@@ -15,14 +15,14 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 corpus=$(go env GOCACHE)/fuzz
 
-# fuzz runs a target of the compiled tests. Go also minimizes each input that only adds coverage, so a
-# limit in seconds would leave a target with large inputs no time to try others.
+# fuzz runs a target of the compiled tests. Minimizing is off: Go does it for each input that only
+# adds coverage too, which leaves a target with large inputs no time to try others.
 fuzz() {
-	"$work/test" -test.run='^$' -test.fuzz="^$1\$" -test.fuzztime="$time" -test.fuzzminimizetime=200x \
+	"$work/test" -test.run='^$' -test.fuzz="^$1\$" -test.fuzztime="$time" -test.fuzzminimizetime=0 \
 		-test.fuzzcachedir="$corpus/$package" >"$work/log" 2>&1 && return
-	# Go 1.26 sometimes reports the end of the time as a failure (https://go.dev/issue/75804). It
-	# then saves a failing input without saying so, which is why the saved inputs decide.
-	grep -qx '    context deadline exceeded' "$work/log" && "$work/test" -test.run="^$1\$" >>"$work/log" 2>&1
+	# Go 1.26 sometimes reports the end of the time as a failure (https://go.dev/issue/75804).
+	# A failing input replaces that message with its own.
+	grep -qx '    context deadline exceeded' "$work/log"
 }
 
 echo "${#folders[@]} packages, $time for each target (the first time, every dependency is compiled again)"

@@ -144,12 +144,10 @@ func TestTheEndOfTheFuzzTimeIsNoFailure(t *testing.T) {
 case $* in
 *-test.list=*) echo FuzzA ;;
 *-test.fuzz=*) printf '%s\n' '--- FAIL: FuzzA (10.56s)' "    $ERROR"; exit 1 ;;
-*) exit "$SAVED_INPUTS_FAIL" ;;
 esac
 `)
-	c.expect("ERROR='context deadline exceeded' SAVED_INPUTS_FAIL=0 hack/fuzz.sh", true, `\n1 passed, 0 failed$`)
-	c.expect("ERROR='context deadline exceeded' SAVED_INPUTS_FAIL=1 hack/fuzz.sh", false, `\nFAIL a FuzzA\n`)
-	c.expect("ERROR='a_test.go:7: context deadline exceeded' SAVED_INPUTS_FAIL=0 hack/fuzz.sh", false, `\nFAIL a FuzzA\n`)
+	c.expect("ERROR='context deadline exceeded' hack/fuzz.sh", true, `\n1 passed, 0 failed$`)
+	c.expect("ERROR='a_test.go:7: context deadline exceeded' hack/fuzz.sh", false, `\nFAIL a FuzzA\n`)
 }
 
 func TestHelpNamesEveryTarget(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -242,7 +243,8 @@ func TestAKubeletsLoadBalancer(t *testing.T) {
 	check(t, cluster.Node.Run(step(t), lab.Pod{Name: "through-the-other", Script: "sleep 1000"}))
 	t.Logf("the kubelet has run a new pod %v after its server froze", time.Since(began).Round(time.Second))
 	// kuberelay resets the kubelet's connection first, so the pod can run before the server is DOWN.
+	down := regexp.MustCompile(` is DOWN\b.*` + regexp.QuoteMeta(strings.TrimPrefix(servers[1].URL(), "https://")))
 	eventually(t, "kuberelay has noticed the frozen server", func() bool {
-		return strings.Contains(p.Stderr.String()[logged:], "DOWN")
+		return down.MatchString(p.Stderr.String()[logged:])
 	})
 }

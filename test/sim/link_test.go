@@ -132,12 +132,14 @@ type link struct {
 
 // transit is what is on the way in one direction of a link.
 type transit struct {
-	sent  []packet
-	late  int           // how many of them should have arrived
-	first time.Duration // when the oldest of the received bytes was sent
-	last  time.Duration // when the latest of them was sent
-	free  time.Duration // when a link of limited rate has carried all that was sent
-	dead  bool          // the end has been given up, and the other one may not know
+	sent   []packet
+	late   int           // how many of them should have arrived
+	unread []packet      // what has arrived, until the end has read it
+	readAt time.Duration // when the end has last read
+	first  time.Duration // when the oldest of the bytes that it read then was sent
+	last   time.Duration // when the latest of them was sent
+	free   time.Duration // when a link of limited rate has carried all that was sent
+	dead   bool          // the end has been given up, and the other one may not know
 }
 
 func newLink(n *network, p *process, h *host) *link {
@@ -217,24 +219,21 @@ func (l *link) arrive(to int) {
 		if p.fate == lost && !l.net.rough.Load() {
 			p.fate = arrives // it was on its way when the faults ended
 		}
-		if len(in.Received) == 0 {
-			f.first = p.at
+		arrived := p
+		if p.fate != arrives {
+			arrived.bytes = p.bytes[:p.part]
 		}
+		in.Received = append(in.Received, arrived.bytes...)
+		f.unread = append(f.unread, arrived)
 		switch p.fate {
 		case cut:
-			in.Received = append(in.Received, p.bytes[:p.part]...)
-			f.last = p.at
 			l.reset(syscall.ECONNRESET)
 		case lost:
-			in.Received = append(in.Received, p.bytes[:p.part]...)
 			f.sent = slices.Insert(f.sent, 0, packet{bytes: p.bytes[p.part:]}) // it is sent again if the fault ends
 			f.late++
 			l.muted = true
 			l.disturb()
 			time.AfterFunc(kernelGiveUp, l.giveUp)
-		default:
-			in.Received = append(in.Received, p.bytes...)
-			f.last = p.at
 		}
 	})
 }
@@ -322,6 +321,27 @@ type conn struct {
 // SourceUnchanged stands for a lookup in the kernel's routes.
 func (c *conn) SourceUnchanged() bool { return !c.link.moved.Load() }
 
+// Read implements [net.Conn], and notes for [conn.heard] which packets it returns.
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	f, now := &c.link.transit[c.Side()], c.link.net.now()
+	c.link.Inspect(func() {
+		for left := n; left > 0; {
+			oldest := &f.unread[0]
+			if f.readAt != now {
+				f.readAt, f.first = now, oldest.at
+			}
+			f.last = oldest.at
+			taken := min(left, len(oldest.bytes))
+			left -= taken
+			if oldest.bytes = oldest.bytes[taken:]; len(oldest.bytes) == 0 {
+				f.unread = slices.Delete(f.unread, 0, 1)
+			}
+		}
+	})
+	return n, err
+}
+
 // Close implements [net.Conn].
 func (c *conn) Close() error {
 	_ = c.Conn.Close()
@@ -336,8 +356,9 @@ func (l *link) isClosed(side int) (closed bool) {
 	return closed
 }
 
-// heard is when the packets that were read last were sent. After an outage, one read of an
-// HTTP/2 connection can bring a request together with what was sent seconds later.
+// heard is when the packets that were read last were sent. After an outage, an HTTP/2 connection brings
+// a request together with what was sent seconds later, and the server may read on before it starts the
+// request's handler. So all reads of one instant count as one.
 func (c *conn) heard() (first, last time.Duration) {
 	in := &c.link.transit[c.Side()]
 	c.link.Inspect(func() { first, last = in.first, in.last })

@@ -127,6 +127,32 @@ func (l *laptop) deliverEvent() {
 	})
 }
 
+// exemptFromFlowControl keeps the API servers from answering the laptop's user with 429. They queue
+// 300 requests of a user, and the reads of 2 s exceed that when the machines use up the shared CPUs.
+func (l *laptop) exemptFromFlowControl(user string) {
+	t := l.t
+	t.Helper()
+	const flowSchemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
+	schema := fmt.Sprintf(`{"metadata": {"name": "laptop"}, "spec": {"priorityLevelConfiguration": {"name": "exempt"}, "rules": [{
+		"subjects": [{"kind": "User", "user": {"name": %q}}],
+		"resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "namespaces": ["*"], "clusterScope": true}],
+		"nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]}]}}`, user)
+	var created struct{ Metadata struct{ UID string } }
+	must(t, cluster.Do(t.Context(), http.MethodPost, flowSchemas, json.RawMessage(schema), &created))
+	t.Cleanup(func() { must(t, cluster.Do(context.Background(), http.MethodDelete, flowSchemas+"/laptop", nil, nil)) })
+	l.await("the FlowSchema to match the reads", time.Minute, func() string {
+		response, err := l.client.Get(laptopURL + "/api/v1/namespaces/default")
+		if err != nil {
+			return err.Error()
+		}
+		response.Body.Close()
+		if uid := response.Header.Get("X-Kubernetes-PF-FlowSchema-UID"); uid != created.Metadata.UID {
+			return fmt.Sprintf("a read has matched the one with the UID %q", uid)
+		}
+		return ""
+	})
+}
+
 // underLoad reads and watches through the proxy while the fault happens. No read may fail, and no
 // watch may end.
 func (l *laptop) underLoad(name string, fault func()) {

@@ -35,6 +35,7 @@ func TestOperatingAService(t *testing.T) {
 	l.watches, l.reads = 50, 200
 	l.awaitHosts(hosts)
 	awaitHealth(hosts)
+	l.exemptFromFlowControl("bob")
 
 	l.underLoad("secrets are given to root, and the doctor's advice is followed", func() { secretsGivenAway(l, hosts) })
 	l.underLoad("a laptop is stolen", func() {

@@ -141,7 +141,7 @@ release: ## Make all files of a release, of a tag (TRIAL=1: of any tree).
 	@TRIAL="$(TRIAL)" PLATFORMS="$(PLATFORMS)" hack/release.sh
 
 .PHONY: apidiff
-apidiff: ## Check that the Go API is compatible with the last release.
+apidiff: ## Check that the Go API has the names in hack/apidiff/releases.
 	@cd hack/apidiff && go test . && go run . ../.. releases/*.txt
 
 .PHONY: vulncheck

@@ -143,7 +143,7 @@ scale) ## Ten times the size takes at most 15 times the CPU time.
 	go run ./test/bench -scale "$@"
 	;;
 overhead) ## Whole commands and a large team cost little more than their baselines (10 min).
-	read -r _ commit < <(grep '^v0.14.0 ' hack/releases.txt)
+	read -r _ commit < <(grep -m1 '^v' hack/releases.txt)
 	go run ./test/bench -overhead -before="$commit" "$@"
 	;;
 mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.

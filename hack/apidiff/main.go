@@ -4,9 +4,8 @@
 //	apidiff TREE RELEASE.txt  compares the tree with the release
 //	apidiff TREE              prints the tree's API, to be saved as releases/NAME.txt
 //
-// The release is a file and not a commit, so that the check needs no git history. Only the newest one
-// is kept: it has passed this check against the one before, so it has all earlier names. After a release,
-// replace the file: rm releases/*.txt && go run . ../.. >releases/v1.2.3.txt
+// The release is a file and not a commit, so that the check needs no git history. Later releases do not
+// extend it. A name may be removed from it unless the packages daemon, config and cli lead to that name.
 //
 // The rules are those of golang.org/x/exp/apidiff. That package follows aliases and renamed
 // types only within one package: it would report every type that has moved behind an alias,

@@ -99,7 +99,7 @@ func parseFlags(args []string) (config, error) {
 	fs.DurationVar(&c.warmUp, "warm-up", 200*time.Millisecond, "before each measurement")
 	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy can use only the first")
 	fs.BoolVar(&c.check, "check", false, "exit with status 1 when a limit is exceeded")
-	fs.Float64Var(&c.maxGrowth, "max-growth", 1.1, "limit of kuberelay's cost of a request, watch or event relative to that of -before")
+	fs.Float64Var(&c.maxGrowth, "max-growth", 1.1, "limit of kuberelay's cost of a request, watch, event or credential command relative to that of -before")
 	fs.Float64Var(&c.maxRSS, "max-rss", 60, "limit of kuberelay's peak resident memory in the part get, MiB")
 	fs.IntVar(&c.watches, "watches", 2000, "watches that are open at once")
 	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")

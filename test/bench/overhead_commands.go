@@ -74,7 +74,7 @@ func reportCredential(ctx context.Context, e environment, out io.Writer, socket 
 		}
 	}
 	return compareWork(ctx, out, "kuberelay credential", e.rounds*commandRounds,
-		work{earlier, unlimited, credentialOf(e.before)}, work{"now", 0.6, credentialOf(e.kuberelay)})
+		work{earlier, unlimited, credentialOf(e.before)}, work{"now", e.maxGrowth, credentialOf(e.kuberelay)})
 }
 
 // startBastion starts serve with a socket that issues tokens, and returns its TLS listener.

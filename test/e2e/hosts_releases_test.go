@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // A proxy of each release uses hosts of either or both, while these restart in turn.
@@ -13,7 +15,9 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 		t.Skip("builds another release: set KUBERELAY_E2E_LONG=1")
 	}
 	t.Parallel()
-	earlier := release(t, "v0.14.0")
+	last, err := lab.LastRelease()
+	check(t, err)
+	earlier := release(t, last)
 	withoutLatency := release(t, "v0.11.0") // the last release that neither reports nor shows it
 	for name, programs := range map[string]struct {
 		proxy string

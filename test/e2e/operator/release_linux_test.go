@@ -10,7 +10,9 @@ import (
 )
 
 // earlierReleases are upgraded in the long form. v0.3.0 is the first release that has kuberelay join.
-var earlierReleases = []string{"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0", "v0.10.0", "v0.11.0", "v0.12.0", "v0.13.0"}
+var earlierReleases = []string{
+	"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0", "v0.10.0", "v0.11.0", "v0.12.0", "v0.13.0", "v0.14.0",
+}
 
 func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
 	last, err := lab.LastRelease()

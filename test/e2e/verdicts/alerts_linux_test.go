@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 const (
@@ -33,7 +35,9 @@ func TestAnUpgradeLosesNoAlert(t *testing.T) {
 		t.Skip("builds another release: set KUBERELAY_E2E_LONG=1")
 	}
 	current := currentProgram(t)
-	source := buildRelease(t, "v0.14.0")
+	last, err := lab.LastRelease()
+	must(t, err)
+	source := buildRelease(t, last)
 	oldRules := filepath.Join(source, rulesFile)
 	for _, s := range situations() {
 		for _, l := range s.layouts {
@@ -47,9 +51,6 @@ func TestAnUpgradeLosesNoAlert(t *testing.T) {
 				patiently.UntilNil(t, "the same alerts", func() error {
 					before, after := old.scrape(), upgraded.scrape()
 					want := old.firing(oldRules, before)
-					if contradicts(want) { // the outage itself must still be reported
-						want = slices.DeleteFunc(want, func(alert string) bool { return alert == lostAlert })
-					}
 					if len(want) == 0 {
 						return errors.New("the last release has no alert")
 					}

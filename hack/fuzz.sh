@@ -19,10 +19,7 @@ corpus=$(go env GOCACHE)/fuzz
 # adds coverage too, which leaves a target with large inputs no time to try others.
 fuzz() {
 	"$work/test" -test.run='^$' -test.fuzz="^$1\$" -test.fuzztime="$time" -test.fuzzminimizetime=0 \
-		-test.fuzzcachedir="$corpus/$package" >"$work/log" 2>&1 && return
-	# Go 1.26 sometimes reports the end of the time as a failure (https://go.dev/issue/75804).
-	# A failing input replaces that message with its own.
-	grep -qx '    context deadline exceeded' "$work/log"
+		-test.fuzzcachedir="$corpus/$package" >"$work/log" 2>&1
 }
 
 echo "${#folders[@]} packages, $time for each target (the first time, every dependency is compiled again)"

@@ -18,7 +18,7 @@ body:
   attributes:
     label: Version
     description: The output of "kuberelay --version".
-    placeholder: kuberelay v1.2.3 (go1.26.8, linux/amd64)
+    placeholder: kuberelay v1.2.3 (go1.27.5, linux/amd64)
   validations: {required: true}
 - type: textarea
   id: doctor

@@ -17,20 +17,18 @@ concurrency:
 
 jobs:
   ci:
-    name: ${{ matrix.job }} (Go ${{ matrix.go }})
+    name: ${{ matrix.job }}
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
         include:
-        - {job: static, go: '1.27', steps: lint apidiff workflows units rules packages}
-        - {job: unit, go: '1.26', steps: test root sim oracle}
-        - {job: unit, go: '1.27', steps: test root sim oracle}
-        - {job: race, go: '1.26', steps: race storm}
-        - {job: race, go: '1.27', steps: race storm}
-        - {job: e2e, go: '1.27', steps: e2e e2e-faults releases prometheus}
-        - {job: other, go: '1.27', steps: clients modules node stacked page}
+        - {job: static, steps: lint apidiff workflows units rules packages}
+        - {job: unit, steps: test root sim oracle}
+        - {job: race, steps: race storm}
+        - {job: e2e, steps: e2e e2e-faults releases prometheus}
+        - {job: other, steps: clients modules node stacked page}
     steps:
     - uses: actions/checkout@v6
       with:
@@ -39,7 +37,7 @@ jobs:
     - uses: actions/setup-go@v6
       id: go
       with:
-        go-version: ${{ matrix.go }}
+        go-version: '1.27'
         check-latest: true
         cache: false # of the main module alone; the next step's has all of them
     - uses: mamba-org/setup-micromamba@v2 # for older versions of Kubernetes, and actionlint

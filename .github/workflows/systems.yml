@@ -17,17 +17,13 @@ jobs:
   macos:
     runs-on: macos-15
     timeout-minutes: 45
-    strategy:
-      fail-fast: false
-      matrix:
-        go: ['1.26', '1.27']
     steps:
     - uses: actions/checkout@v6
       with:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: ${{ matrix.go }}
+        go-version: '1.27'
         check-latest: true
     - run: make install PREFIX="$RUNNER_TEMP" && "$RUNNER_TEMP/bin/kuberelay" version
     - run: make test ARGS="-tags=slow -count=1"
@@ -35,17 +31,13 @@ jobs:
   windows:
     runs-on: windows-2025
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        go: ['1.26', '1.27']
     steps:
     - uses: actions/checkout@v6
       with:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: ${{ matrix.go }}
+        go-version: '1.27'
         check-latest: true
     - run: go build -o bin/kuberelay.exe ./cmd/kuberelay
     - run: go test -count=1 -v ./test/windows

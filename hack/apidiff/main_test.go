@@ -61,7 +61,7 @@ func write(t *testing.T, path, content string) string {
 func module(t *testing.T, api, internalName, internal string) string {
 	t.Helper()
 	tree := t.TempDir()
-	write(t, filepath.Join(tree, "go.mod"), "module example.org/m\ngo 1.26\n")
+	write(t, filepath.Join(tree, "go.mod"), "module example.org/m\ngo 1.27\n")
 	write(t, filepath.Join(tree, "api", "api.go"), api)
 	write(t, filepath.Join(tree, "internal", internalName, "internal.go"), internal)
 	write(t, filepath.Join(tree, additionsFile), "Api_Config.Added: a reason")

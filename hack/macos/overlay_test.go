@@ -11,7 +11,7 @@ import (
 
 // program prints its files that were built, and what the overlay replaces or must leave alone.
 var program = map[string]string{
-	"go.mod": "module example\n\ngo 1.26.0\n",
+	"go.mod": "module example\n\ngo 1.27.0\n",
 	"main.go": `package main
 
 import (

@@ -2,11 +2,11 @@
 // compiler stays out of the product's dependencies. Run it with: go generate
 module github.com/kuberelay/kuberelay/hack/protobuf
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/bufbuild/protocompile v0.14.1
 	google.golang.org/protobuf v1.36.12
 )
 
-require golang.org/x/sync v0.8.0 // indirect
+require golang.org/x/sync v0.25.0 // indirect

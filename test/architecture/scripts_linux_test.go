@@ -134,7 +134,7 @@ echo "Setting up dependency (1.0) ..."
 	c.expect(provide+"conflicting", false, `\npackages are missing`)
 }
 
-func TestTheEndOfTheFuzzTimeIsNoFailure(t *testing.T) {
+func TestEachFailureOfAFuzzTargetCounts(t *testing.T) {
 	c := newCheckout(t, "hack/fuzz.sh")
 	c.write("a/a_test.go", "func FuzzA\n")
 	c.write("bin/go", `#!/bin/bash
@@ -143,11 +143,11 @@ func TestTheEndOfTheFuzzTimeIsNoFailure(t *testing.T) {
 	c.write("program", `#!/bin/sh
 case $* in
 *-test.list=*) echo FuzzA ;;
-*-test.fuzz=*) printf '%s\n' '--- FAIL: FuzzA (10.56s)' "    $ERROR"; exit 1 ;;
+*-test.fuzz=*) [ -z "$ERROR" ] || { printf '%s\n' '--- FAIL: FuzzA (10.56s)' "    $ERROR"; exit 1; } ;;
 esac
 `)
-	c.expect("ERROR='context deadline exceeded' hack/fuzz.sh", true, `\n1 passed, 0 failed$`)
-	c.expect("ERROR='a_test.go:7: context deadline exceeded' hack/fuzz.sh", false, `\nFAIL a FuzzA\n`)
+	c.expect("hack/fuzz.sh", true, `\n1 passed, 0 failed$`)
+	c.expect("ERROR='context deadline exceeded' hack/fuzz.sh", false, `\nFAIL a FuzzA\n`)
 }
 
 func TestHelpNamesEveryTarget(t *testing.T) {

@@ -9,17 +9,10 @@ import (
 	"testing"
 )
 
-// goVersions returns the supported versions of Go: that of go.mod, and the one that builds the image.
-func goVersions(t *testing.T) (oldest, newest string) {
-	t.Helper()
-	return regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(readPage(t, "go.mod"))[1],
-		regexp.MustCompile(`/golang:(\d+\.\d+) `).FindStringSubmatch(readPage(t, "deploy/Containerfile"))[1]
-}
-
 // With go-version-file, setup-go installs the patch that go.mod names, without later security fixes.
-func TestWorkflowsUseTheNewestGo(t *testing.T) {
-	_, newest := goVersions(t)
-	setup := regexp.MustCompile(`go-version: ('` + regexp.QuoteMeta(newest) + `'|\$\{\{ matrix\.go }})\s+check-latest: true`)
+func TestWorkflowsUseTheNewestPatchOfGo(t *testing.T) {
+	version := goVersion(t)
+	setup := regexp.MustCompile(`go-version: '` + regexp.QuoteMeta(version) + `'\s+check-latest: true`)
 	cacheKey := regexp.MustCompile(`(?m)^ +(key|restore-keys): .*`)
 	workflows, err := fs.Glob(os.DirFS(root), ".github/workflows/*.yml")
 	if err != nil || len(workflows) == 0 {
@@ -28,7 +21,7 @@ func TestWorkflowsUseTheNewestGo(t *testing.T) {
 	for _, file := range workflows {
 		text := readPage(t, file)
 		if strings.Count(text, "actions/setup-go") != len(setup.FindAllString(text, -1)) {
-			t.Errorf("%s: give each setup-go go-version: '%s', or a matrix, and check-latest: true", file, newest)
+			t.Errorf("%s: give each setup-go go-version: '%s' and check-latest: true", file, version)
 		}
 		for _, key := range cacheKey.FindAllString(text, -1) {
 			if !strings.Contains(key, "outputs.go-version") {
@@ -50,18 +43,13 @@ func stepsOfCI(t *testing.T) (steps []string) {
 }
 
 func TestTheWorkflowRunsEveryStepOfCI(t *testing.T) {
-	oldest, newest := goVersions(t)
-	want, got := map[string][]string{oldest: {"test", "race"}}, map[string][]string{}
-	want[newest] = stepsOfCI(t)
-	job := regexp.MustCompile(`go: '(.*)', steps: (.*)}`)
-	for _, found := range job.FindAllStringSubmatch(readPage(t, ".github/workflows/ci.yml"), -1) {
-		got[found[1]] = append(got[found[1]], strings.Fields(found[2])...)
+	var got []string
+	for _, job := range regexp.MustCompile(`, steps: (.*)}`).FindAllStringSubmatch(readPage(t, ".github/workflows/ci.yml"), -1) {
+		got = append(got, strings.Fields(job[1])...)
 	}
-	for version, steps := range want {
-		for _, step := range steps {
-			if !slices.Contains(got[version], step) {
-				t.Errorf("no job in .github/workflows/ci.yml runs the step %s with Go %s", step, version)
-			}
+	for _, step := range stepsOfCI(t) {
+		if !slices.Contains(got, step) {
+			t.Errorf("no job in .github/workflows/ci.yml runs the step %s", step)
 		}
 	}
 }

@@ -23,7 +23,7 @@ type Paths struct {
 }
 
 // KubernetesVersion is the version that is built from Go modules.
-const KubernetesVersion = "v1.37.2"
+const KubernetesVersion = "v1.37.3"
 
 // Binaries returns the programs of KubernetesVersion. Missing ones are built from the tool
 // modules next to this package, which takes several minutes the first time, and

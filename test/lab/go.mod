@@ -4,17 +4,17 @@
 // The suites clients, docs, parity and systemd are in this module too.
 module github.com/kuberelay/kuberelay/test/lab
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/kuberelay/kuberelay v0.0.0
-	golang.org/x/sys v0.49.0
+	golang.org/x/sys v0.51.0
 	sigs.k8s.io/yaml v1.6.0
 )
 
 require (
 	github.com/go-jose/go-jose/v4 v4.1.9 // indirect
-	go.yaml.in/yaml/v2 v2.4.4 // indirect
+	go.yaml.in/yaml/v2 v2.4.5 // indirect
 )
 
 replace github.com/kuberelay/kuberelay => ../..

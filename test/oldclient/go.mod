@@ -1,6 +1,6 @@
 module github.com/kuberelay/kuberelay/test/oldclient
 
-go 1.26
+go 1.27.0
 
 require (
 	k8s.io/api v0.30.14

@@ -251,7 +251,7 @@ func (s *stage) send(q stageRequest) (*http.Response, error) {
 	return resp, err
 }
 
-// cancelingBody is a response body that may be closed during a read. Since Go 1.27, closing net/http's
+// cancelingBody is a response body that may be closed during a read. Closing net/http's
 // body drains it. That waits for the reader's mutex, which stops the simulated clock.
 type cancelingBody struct {
 	io.Reader

@@ -176,7 +176,7 @@ func compare(t *testing.T, stream string, piece uint8) {
 	if slowly, _ := seen(t, ours, stream, int(piece)+1); !slices.Equal(got, slowly) {
 		t.Fatalf("%q\nat once:   %s\nin pieces: %s", stream, got, slowly)
 	}
-	// Since Go 1.27, net/http limits a request to 500 fields. RFC 9110 §5.4 leaves that to each server.
+	// net/http limits a request to 500 fields. RFC 9110 §5.4 leaves that to each server.
 	if len(got) == 0 || strings.Count(stream, "\n")+strings.Count(stream, ",") > 500 {
 		return
 	}

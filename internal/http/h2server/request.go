@@ -3,7 +3,6 @@ package h2server
 import (
 	"errors"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,11 +14,7 @@ import (
 // else there. Source: RFC 9113, sections 8.1.1, 8.2.1 and 8.3.1.
 func normalizeRequest(r *http.Request) error {
 	hosts := r.Header["Host"]
-	lengths := r.Header["Content-Length"]
-	if len(lengths) > 1 { // Equal values count as one (RFC 9110 §8.6). Before Go 1.27, net/http keeps them all.
-		lengths = slices.Compact(lengths)
-		r.Header["Content-Length"] = lengths
-	}
+	lengths := r.Header["Content-Length"] // net/http has merged equal values, and refused different ones
 	switch {
 	case !httpguts.ValidHeaderFieldName(r.Method): // methods have the same syntax as field names
 		return errors.New("malformed :method")
@@ -29,7 +24,7 @@ func normalizeRequest(r *http.Request) error {
 		return errors.New("malformed :authority")
 	case len(hosts) > 1, len(hosts) == 1 && !strings.EqualFold(hosts[0], r.Host):
 		return errors.New("host differs from :authority")
-	case len(lengths) > 1, len(lengths) == 1 && !isLength(lengths[0], r.ContentLength):
+	case len(lengths) > 0 && !isLength(lengths[0], r.ContentLength):
 		return errors.New("malformed content-length")
 	}
 	for _, values := range r.Header {

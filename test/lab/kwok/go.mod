@@ -2,7 +2,7 @@
 // dependencies differ from those of the Kubernetes programs.
 module github.com/kuberelay/kuberelay/test/lab/kwok
 
-go 1.26.0
+go 1.27.0
 
 tool sigs.k8s.io/kwok/cmd/kwok
 

@@ -2,7 +2,7 @@
 // synchronizes clusters. The replacements repeat those of its own go.mod.
 module github.com/kuberelay/kuberelay/test/lab/clients/gitops
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/argoproj/gitops-engine/agent
 

@@ -7,7 +7,8 @@ source hack/tools.sh
 
 needed=(curl jq socat python/kubernetes:python3-kubernetes python/websocket:python3-websocket)
 if [[ " $* " != *" -short "* ]]; then
-	needed+=(tmux npm bwrap:bubblewrap zsh fish javac:default-jdk-headless haproxy nginx:nginx-light sshd:openssh-server)
+	need_node
+	needed+=(tmux bwrap:bubblewrap zsh fish javac:default-jdk-headless haproxy nginx:nginx-light sshd:openssh-server)
 	[ -n "${CHROMIUM:-}" ] || needed+=(chromium)
 fi
 provide "${needed[@]}"

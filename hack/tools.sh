@@ -81,6 +81,16 @@ have_chromium() {
 	fi
 }
 
+# need_node fails the script without npm and a recent Node.js. Debian's is too old, so it is not installed.
+need_node() {
+	local wanted=26 found
+	found=$(node --version 2>/dev/null) || found=none
+	if ! [[ $found =~ ^v([0-9]+) ]] || ((BASH_REMATCH[1] < wanted)); then
+		missing "these tests need Node.js $wanted, and the version in PATH is $found: install it from https://nodejs.org"
+	fi
+	command -v npm >/dev/null || missing "these tests need npm, which comes with Node.js: put it into PATH"
+}
+
 # missing REASON fails the script: whoever asks for a check wants it to run.
 missing() {
 	echo "error: $*" >&2

@@ -48,6 +48,10 @@ jobs:
         go-version: '1.27'
         check-latest: true
         cache: false
+    - uses: actions/setup-node@v7 # for make clients
+      with:
+        node-version: '26'
+        check-latest: true
     - uses: mamba-org/setup-micromamba@v2
     # What the job e2e of ci.yml has saved. The paths must be the same as there.
     - uses: actions/cache/restore@v5

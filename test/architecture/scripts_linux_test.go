@@ -134,6 +134,18 @@ echo "Setting up dependency (1.0) ..."
 	c.expect(provide+"conflicting", false, `\npackages are missing`)
 }
 
+func TestTheClientsNeedARecentNode(t *testing.T) {
+	c := newCheckout(t, "hack/clients.sh", "hack/tools.sh")
+	c.write("hack/tools.sh", readPage(t, "hack/tools.sh")+"provide() { echo providing; }\n")
+	c.write("hack/test.sh", "echo testing\n")
+	c.write("bin/npm", "")
+	c.write("bin/node", "#!/bin/sh\n[ -n \"$VERSION\" ] && echo $VERSION\n")
+	c.expect("VERSION=v18.19.0 hack/clients.sh", false, `^error: these tests need Node.js 26, and the version in PATH is v18.19.0: [^\n]*$`)
+	c.expect("hack/clients.sh", false, `the version in PATH is none`)
+	c.expect("VERSION=v26.0.0 hack/clients.sh", true, `^providing\ntesting$`)
+	c.expect("VERSION=v18.19.0 hack/clients.sh -short", true, `^providing\ntesting$`)
+}
+
 func TestEachFailureOfAFuzzTargetCounts(t *testing.T) {
 	c := newCheckout(t, "hack/fuzz.sh")
 	c.write("a/a_test.go", "func FuzzA\n")

@@ -50,3 +50,12 @@ func TestEverythingNamesOneVersionOfGo(t *testing.T) {
 	}
 	expectVersion(t, "deploy/Containerfile", `/golang:(\d+\.\d+) `, version)
 }
+
+func TestEverythingNamesOneVersionOfNode(t *testing.T) {
+	version := regexp.MustCompile(`local wanted=(\d+)`).FindStringSubmatch(readPage(t, "hack/tools.sh"))[1]
+	for _, file := range filesNamed(t, "package.json") {
+		expectVersion(t, file, `"node": ">=(\d+)"`, version)
+	}
+	expectVersion(t, ".github/workflows/nightly.yml", `node-version: '(\d+)'`, version)
+	expectVersion(t, "docs/testing.md", `Node\.js (\d+)`, version)
+}

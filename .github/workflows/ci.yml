@@ -30,18 +30,18 @@ jobs:
         - {job: e2e, steps: e2e e2e-faults releases prometheus}
         - {job: other, steps: clients modules node stacked page}
     steps:
-    - uses: actions/checkout@v6
+    - uses: actions/checkout@v7
       with:
         fetch-depth: 0 # tests build earlier releases
         persist-credentials: false
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       id: go
       with:
         go-version: '1.27'
         check-latest: true
         cache: false # of the main module alone; the next step's has all of them
-    - uses: mamba-org/setup-micromamba@v2 # for older versions of Kubernetes, and actionlint
-    - uses: actions/cache@v5
+    - uses: mamba-org/setup-micromamba@v3 # for older versions of Kubernetes, and actionlint
+    - uses: actions/cache@v6
       with:
         # The last is the lab's: etcd, kube-apiserver, kubectl and kwok.
         path: |

@@ -19,7 +19,7 @@ jobs:
     outputs:
       parts: ${{ steps.list.outputs.parts }}
     steps:
-    - uses: actions/checkout@v6
+    - uses: actions/checkout@v7
       with:
         persist-credentials: false
     - id: list
@@ -38,11 +38,11 @@ jobs:
       matrix:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
     steps:
-    - uses: actions/checkout@v6
+    - uses: actions/checkout@v7
       with:
         fetch-depth: 0 # tests build earlier releases
         persist-credentials: false
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       id: go
       with:
         go-version: '1.27'
@@ -52,9 +52,9 @@ jobs:
       with:
         node-version: '26'
         check-latest: true
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
     # What the job e2e of ci.yml has saved. The paths must be the same as there.
-    - uses: actions/cache/restore@v5
+    - uses: actions/cache/restore@v6
       with:
         path: |
           ~/go/pkg/mod
@@ -73,7 +73,7 @@ jobs:
       run: echo "::warning title=$PART::This part has found a failure, which need not be a regression. See its log."
     - name: Keep the inputs that the fuzzer has found to fail
       if: steps.part.outcome == 'failure' && matrix.part == 'explore-fuzz'
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: fuzz
         path: '**/testdata/fuzz'

@@ -23,23 +23,23 @@ jobs:
     permissions:
       contents: read
     steps:
-    - uses: actions/checkout@v6
+    - uses: actions/checkout@v7
       with:
         fetch-depth: 0
         persist-credentials: false
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with:
         go-version: '1.27'
         check-latest: true # the newest patch, with its security fixes; go.mod names the oldest
         cache: false # a release is built from its source alone
     - run: hack/release-notes.sh "$GITHUB_REF_NAME" >"$RUNNER_TEMP/notes.md"
     - run: make release
-    - uses: actions/upload-artifact@v4
+    - uses: actions/upload-artifact@v7
       with:
         name: notes
         path: ${{ runner.temp }}/notes.md
         if-no-files-found: error
-    - uses: actions/upload-artifact@v4
+    - uses: actions/upload-artifact@v7
       with:
         name: release
         path: dist/release/
@@ -54,11 +54,11 @@ jobs:
       id-token: write # the identity that signs the attestation
       attestations: write
     steps:
-    - uses: actions/download-artifact@v4
+    - uses: actions/download-artifact@v8
       with:
         name: release
         path: release
-    - uses: actions/download-artifact@v4
+    - uses: actions/download-artifact@v8
       with:
         name: notes
     - run: sha256sum --check --strict SHA256SUMS

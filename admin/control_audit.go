@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
@@ -32,7 +32,7 @@ type Operated struct {
 
 func operatedOf(r *http.Request, fields []zap.Field) Operated {
 	o := Operated{
-		ID: uuid.NewString(), Name: strings.TrimPrefix(r.URL.Path, "/control/v1/"),
+		ID: uuid.New().String(), Name: strings.TrimPrefix(r.URL.Path, "/control/v1/"),
 		Verb: strings.ToLower(r.Method), Path: r.URL.Path,
 		UserAgent: r.UserAgent(), Fields: withLogin(r, fields), Begun: time.Now(),
 	}

@@ -7,8 +7,7 @@ import (
 	"os"
 	"strconv"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
@@ -139,7 +138,7 @@ func (l *Log) recordGap() (deleted bool) {
 	}
 	now := time.Now()
 	e := Event{
-		Stage: StageResponseComplete, AuditID: uuid.NewString(), Verb: "gap",
+		Stage: StageResponseComplete, AuditID: uuid.New().String(), Verb: "gap",
 		User: User{Username: "kuberelay"}, RequestReceived: now, Timestamp: now,
 		Annotations: []Annotation{
 			{annotationLost, strconv.Itoa(l.gap.lost)}, {annotationDeleted, strconv.FormatBool(l.gap.deleted)},

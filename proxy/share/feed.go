@@ -7,8 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -65,7 +64,7 @@ type feed struct {
 func (t *topic) start(like *httpclient.Request, via Transport, after uint64) *feed {
 	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
 	f := &feed{
-		topic: t, via: via, id: uuid.NewString(), cancel: cancel, pending: make(chan struct{}),
+		topic: t, via: via, id: uuid.New().String(), cancel: cancel, pending: make(chan struct{}),
 		ring: ring{floor: after, head: after, all: &processRings},
 	}
 	t.feeds = append(t.feeds, f)

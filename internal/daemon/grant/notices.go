@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -132,7 +132,7 @@ func writeAudit(log *audit.Log, g Grant) {
 	}
 	now := time.Now()
 	_ = log.Write(&audit.Event{ // Write counts and logs its own error
-		Stage: audit.StageResponseComplete, AuditID: uuid.NewString(), Verb: string(g.State),
+		Stage: audit.StageResponseComplete, AuditID: uuid.New().String(), Verb: string(g.State),
 		User: audit.User{Username: "kuberelay"}, RequestReceived: now, Timestamp: now,
 		Annotations: []audit.Annotation{
 			{Key: "kuberelay/client", Value: g.Client}, {Key: "kuberelay/cluster", Value: g.Cluster},

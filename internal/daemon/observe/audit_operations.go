@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
@@ -62,7 +62,7 @@ func Reload(log *audit.Log, file string, begun time.Time, changed []string, err 
 		code = http.StatusUnprocessableEntity
 	}
 	Operation(log, admin.Operated{
-		ID: uuid.NewString(), Name: "reload", Verb: "reload", Path: file, Begun: begun,
+		ID: uuid.New().String(), Name: "reload", Verb: "reload", Path: file, Begun: begun,
 		Fields: []zap.Field{zap.Strings("changed", changed)}, Code: code, Err: err,
 	})
 }
@@ -74,7 +74,7 @@ func AuditLogReplaced(old *audit.Log, file string) {
 		file = "none: the configuration no longer has one"
 	}
 	Operation(old, admin.Operated{
-		ID: uuid.NewString(), Name: "audit-log", Verb: "reload", Begun: time.Now(),
+		ID: uuid.New().String(), Name: "audit-log", Verb: "reload", Begun: time.Now(),
 		Fields: []zap.Field{zap.String("next", file)}, Code: http.StatusOK,
 	})
 }

@@ -4,8 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/internal/recording"
@@ -32,7 +31,7 @@ func Recordings(log *audit.Log, n recording.Notice) {
 			audit.Annotation{Key: recording.AnnotationHash, Value: s.SHA256},
 			audit.Annotation{Key: recording.AnnotationFailure, Value: s.Failure})
 	} else {
-		e.AuditID = uuid.NewString()
+		e.AuditID = uuid.New().String()
 		e.Verb = "remove"
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationRemoved, Value: strconv.Itoa(n.Removed)})
 	}

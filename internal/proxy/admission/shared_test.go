@@ -5,8 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -71,8 +70,9 @@ func checkArrived(t testing.TB, q fakeapi.Request, who http.Header) {
 			t.Errorf("%s %s arrived with the client's token in %s: %q", q.Method, q.Target, name, values)
 		}
 	}
-	if id := q.Header["Audit-Id"]; len(id) != 1 || uuid.Validate(id[0]) != nil {
-		t.Errorf("%s %s arrived with Audit-Id %q", q.Method, q.Target, id)
+	ids := strings.Join(q.Header["Audit-Id"], ", ")
+	if _, err := uuid.Parse(ids); err != nil {
+		t.Errorf("%s %s arrived with Audit-Id %q", q.Method, q.Target, ids)
 	}
 	if upgrade := q.Header.Get("Upgrade"); upgrade != "" && upgrade != "websocket" && upgrade != "SPDY/3.1" {
 		t.Errorf("%s %s arrived with Upgrade: %s", q.Method, q.Target, upgrade)

@@ -4,8 +4,7 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"net/http"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // AuditIDHeader is the header field that identifies a request, in canonical form.
@@ -20,7 +19,7 @@ func AuditID(r *http.Request) string {
 }
 
 // NewAuditID returns a random UUID (RFC 9562, section 5.4), as kube-apiserver does. The random bits
-// come from the runtime's ChaCha8 generator, which is unpredictable and needs no system call.
+// come from the runtime's ChaCha8 generator, which is unpredictable and, unlike [uuid.New], needs no system call.
 func NewAuditID() string {
 	var id uuid.UUID
 	binary.BigEndian.PutUint64(id[:8], rand.Uint64()&^0xf000|0x4000) // version 4

@@ -2,15 +2,15 @@ package answer
 
 import (
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 func TestAuditIDsAreRandomUUIDs(t *testing.T) {
 	seen := make(map[uuid.UUID]bool)
 	for range 1000 {
 		id, err := uuid.Parse(NewAuditID())
-		if err != nil || id.Version() != 4 || id.Variant() != uuid.RFC4122 || seen[id] {
+		version, variant := id[6]>>4, id[8]>>6
+		if err != nil || version != 4 || variant != 0b10 || seen[id] {
 			t.Fatalf("%s: %v, seen before: %t", id, err, seen[id])
 		}
 		seen[id] = true

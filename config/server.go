@@ -69,15 +69,14 @@ func serverError(value, problem string) error {
 // withoutUser replaces a possible user and password. It works for URLs that
 // cannot be parsed, too.
 func withoutUser(value string) string {
-	at := strings.LastIndexByte(value, '@')
-	if at < 0 {
+	before, host, found := strings.CutLast(value, "@")
+	if !found {
 		return value
 	}
-	start := 0
-	if i := strings.Index(value, "://"); i >= 0 && i < at {
-		start = i + len("://")
+	if scheme, _, found := strings.Cut(before, "://"); found {
+		return scheme + "://...@" + host
 	}
-	return value[:start] + "..." + value[at:]
+	return "...@" + host
 }
 
 func validPort(port string) bool {

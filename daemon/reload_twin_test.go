@@ -225,11 +225,12 @@ func (w *twin) gauges() map[string]string {
 	isGauge := false
 	for line := range strings.Lines(w.Do("GET", "/metrics", "").Body) {
 		line = strings.TrimSpace(line)
-		switch space := strings.LastIndexByte(line, ' '); {
+		series, value, _ := strings.CutLast(line, " ")
+		switch {
 		case strings.HasPrefix(line, "#"):
 			isGauge = strings.HasPrefix(line, "# TYPE kuberelay_") && strings.HasSuffix(line, " gauge")
-		case isGauge && line[space+1:] != "0":
-			seen[line[:space]] = line[space+1:]
+		case isGauge && value != "0":
+			seen[series] = value
 		}
 	}
 	if len(seen) == 0 {

@@ -89,12 +89,10 @@ func (m *Minter) verify(token string) *minted {
 	if len(token) > maxMintedSize || !strings.HasPrefix(token, mintedPrefix) {
 		return nil
 	}
-	dot := strings.LastIndexByte(token, '.')
-	if dot < len(mintedPrefix) {
+	signed, encoded, _ := strings.CutLast(token, ".")
+	if len(signed) < len(mintedPrefix) {
 		return nil
 	}
-	signed := token[:dot]
-	encoded := token[dot+1:]
 	// The decoder skips line breaks, so a token with one would be a second valid spelling.
 	var given [sha256.Size + 1]byte
 	if base64.RawURLEncoding.DecodedLen(len(encoded)) != sha256.Size || strings.ContainsAny(encoded, "\r\n") {

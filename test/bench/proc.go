@@ -20,7 +20,8 @@ func stat(pid int) ([][]byte, error) {
 		return nil, err
 	}
 	// The second field is the name in parentheses, which may hold anything.
-	fields := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])
+	_, afterName, _ := bytes.CutLast(b, []byte(")"))
+	fields := bytes.Fields(afterName)
 	if len(fields) < 13 {
 		return nil, fmt.Errorf("/proc/%d/stat: unexpected format", pid)
 	}

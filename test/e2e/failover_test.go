@@ -76,8 +76,8 @@ func (r *relay) metrics(prefix string) (int, map[string]string, error) {
 	series := make(map[string]string)
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, prefix) {
-			if i := strings.LastIndexByte(line, ' '); i > 0 {
-				series[line[:i]] = strings.TrimSpace(line[i:])
+			if name, value, found := strings.CutLast(line, " "); found {
+				series[name] = strings.TrimSpace(value)
 			}
 		}
 	}

@@ -29,9 +29,9 @@ func frozen(pid int) (bool, error) {
 	}
 	// The state follows the command name, which stands in parentheses and may
 	// hold any character: proc_pid_stat(5).
-	i := bytes.LastIndexByte(b, ')')
-	if i < 0 || i+2 >= len(b) {
+	_, state, _ := bytes.CutLast(b, []byte(") "))
+	if len(state) == 0 {
 		return false, fmt.Errorf("/proc/%d/stat: no process state in %q", pid, b)
 	}
-	return b[i+2] == 'T', nil
+	return state[0] == 'T', nil
 }

@@ -191,8 +191,8 @@ const usualPort = 8443
 // withPort sets the port of an address, or of a URL that has no path.
 func withPort(text string, port int) string {
 	text = strings.TrimSuffix(text, "/")
-	if i := strings.LastIndexByte(text, ':'); i >= 0 && strings.Trim(text[i+1:], "0123456789") == "" {
-		text = text[:i]
+	if host, old, _ := strings.CutLast(text, ":"); strings.Trim(old, "0123456789") == "" {
+		text = host
 	}
 	return text + ":" + strconv.Itoa(port)
 }

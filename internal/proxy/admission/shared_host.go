@@ -51,12 +51,12 @@ func (in *incoming) hostAllowed() bool {
 // It returns "" if the header has no valid host.
 func hostname(hostport string) string {
 	host := hostport
-	if i := strings.LastIndexByte(hostport, ':'); i >= 0 && !strings.HasSuffix(hostport, "]") {
-		port := hostport[i+1:]
+	if !strings.HasSuffix(hostport, "]") {
+		var port string
+		host, port, _ = strings.CutLast(hostport, ":")
 		if strings.Trim(port, "0123456789") != "" {
 			return ""
 		}
-		host = hostport[:i]
 	}
 	if inner, ok := strings.CutPrefix(host, "["); ok {
 		if host, ok = strings.CutSuffix(inner, "]"); !ok {

@@ -53,8 +53,8 @@ func (r *Relay) Metrics() map[string]string {
 	defer resp.Body.Close()
 	all := make(map[string]string)
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
-		if at := strings.LastIndexByte(lines.Text(), ' '); at > 0 && lines.Text()[0] != '#' {
-			all[lines.Text()[:at]] = lines.Text()[at+1:]
+		if series, value, found := strings.CutLast(lines.Text(), " "); found && !strings.HasPrefix(series, "#") {
+			all[series] = value
 		}
 	}
 	return all

@@ -92,9 +92,7 @@ func (h *scrapedHost) series() map[string]string {
 	all := make(map[string]string)
 	kind := ""
 	for line := range strings.Lines(strings.ReplaceAll(h.scrape(), h.dir, "DIR")) {
-		at := strings.LastIndexByte(line, ' ')
-		series := line[:at]
-		value := strings.TrimSpace(line[at:])
+		series, value, _ := strings.CutLast(strings.TrimSpace(line), " ")
 		name, _, _ := strings.Cut(series, "{")
 		switch {
 		case strings.HasPrefix(line, "# TYPE "):

@@ -116,12 +116,12 @@ func (w *world) metrics() map[string]float64 {
 	must(w.t, err)
 	all := make(map[string]float64)
 	for line := range strings.Lines(string(text) + "up 1\n") {
-		i := strings.LastIndex(line, " ")
-		name, labels, _ := strings.Cut(strings.TrimSuffix(line[:i], "}"), "{")
+		series, number, _ := strings.CutLast(strings.TrimSpace(line), " ")
+		name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
 		if !strings.HasPrefix(name, "kuberelay_") && name != "up" || strings.HasSuffix(name, "_bucket") {
 			continue
 		}
-		value, err := strconv.ParseFloat(strings.TrimSpace(line[i:]), 64)
+		value, err := strconv.ParseFloat(number, 64)
 		must(w.t, err)
 		if strings.HasSuffix(name, "_timestamp_seconds") {
 			value -= float64(time.Now().Unix())

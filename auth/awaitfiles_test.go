@@ -39,7 +39,7 @@ func TestAnAwaitedFileIsUsedOnlyWhileItCanBeRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		want(true)
-		advance(fileGrace)
+		synctest.Sleep(fileGrace)
 		want(false)
 		if err := c.Err(); err == nil || strings.Contains(err.Error(), "expired") {
 			t.Errorf("%v, want an error that claims no expiry", err)

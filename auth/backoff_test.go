@@ -28,7 +28,7 @@ func TestAReloadOrAnEditEndsAPluginsBackoffButA401DoesNot(t *testing.T) {
 					if _, err := f.Refused(t.Context(), lease); err == nil {
 						t.Fatal("the plugin has not failed")
 					}
-					advance(forcedRefreshInterval)
+					synctest.Sleep(forcedRefreshInterval)
 				}
 				if n := f.logs.FilterMessage("cannot obtain credential").Len(); n != 1 {
 					t.Errorf("%d warnings, want one", n)

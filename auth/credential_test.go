@@ -354,7 +354,7 @@ func TestRunSeesAChangedFileWithinTwoSeconds(t *testing.T) {
 			}
 		})
 		f.put("token", "two")
-		advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		if got := f.token(); got != "Bearer two" {
 			t.Errorf("token = %q, want two", got)
 		}
@@ -410,12 +410,12 @@ func TestCredentialFailsClosed(t *testing.T) {
 						remove(f, file)
 					}
 					f.reloadNow()
-					advance(fileGrace - time.Millisecond)
+					synctest.Sleep(fileGrace - time.Millisecond)
 					f.reloadNow() // does not start the minute again
 					if !f.must().same(before) {
 						t.Error("just before the end: another credential")
 					}
-					advance(time.Millisecond)
+					synctest.Sleep(time.Millisecond)
 					l, err := f.Credential.Lease(t.Context())
 					var unavailable *UnavailableError
 					if !errors.As(err, &unavailable) || l != nil {
@@ -459,11 +459,11 @@ func TestExpiredCredentialsAreNotUsed(t *testing.T) {
 				f := newCredentialFixture(t)
 				f.open(config(f, time.Now().Add(time.Minute)))
 				defer f.Credential.Close()
-				advance(time.Minute - time.Second)
+				synctest.Sleep(time.Minute - time.Second)
 				if l := f.must(); !l.Expiry().Equal(time.Now().Add(time.Second)) {
 					t.Errorf("the lease expires at %s, in %s", l.Expiry(), time.Until(l.Expiry()))
 				}
-				advance(time.Second)
+				synctest.Sleep(time.Second)
 				if _, err := f.Credential.Lease(t.Context()); err == nil || !strings.Contains(err.Error(), "expired at ") {
 					t.Errorf("error = %v, want when it expired", err)
 				}

@@ -235,18 +235,18 @@ func TestLeewayAndBackoffOfADaemon(t *testing.T) {
 		p := &fakePlugin{takes: time.Second, ttl: time.Hour}
 		withSource(t, p, func(t *testing.T, f *credentialFixture) {
 			f.token()
-			advance(44 * time.Minute)
+			synctest.Sleep(44 * time.Minute)
 			f.token()
 			synctest.Wait()
 			if n := p.runs.Load(); n != 1 {
 				t.Fatalf("%d runs after 44 minutes of 60, want 1", n)
 			}
-			advance(8 * time.Minute)
+			synctest.Sleep(8 * time.Minute)
 			asked := time.Now()
 			if got := f.token(); got != "Bearer t1" || !time.Now().Equal(asked) {
 				t.Errorf("while renewing: %q after %s", got, time.Since(asked))
 			}
-			advance(time.Second)
+			synctest.Sleep(time.Second)
 			if got := f.token(); got != "Bearer t2" {
 				t.Errorf("after the renewal: %q", got)
 			}
@@ -258,12 +258,12 @@ func TestLeewayAndBackoffOfADaemon(t *testing.T) {
 			withSource(t, p, func(t *testing.T, f *credentialFixture) {
 				f.token()
 				p.fails.Store(true)
-				advance(ttl - leeway - time.Millisecond)
+				synctest.Sleep(ttl - leeway - time.Millisecond)
 				if got := f.token(); got != "Bearer t1" {
 					t.Errorf("just before: %q", got)
 				}
 				synctest.Wait()
-				advance(time.Millisecond)
+				synctest.Sleep(time.Millisecond)
 				if l, err := f.Credential.Lease(t.Context()); err == nil {
 					t.Errorf("handed out: %v", l)
 				}
@@ -276,7 +276,7 @@ func TestLeewayAndBackoffOfADaemon(t *testing.T) {
 		withSource(t, p, func(t *testing.T, f *credentialFixture) {
 			var at []time.Duration
 			started := time.Now()
-			for before := int32(0); time.Since(started) < 5*time.Minute; advance(500 * time.Millisecond) {
+			for before := int32(0); time.Since(started) < 5*time.Minute; synctest.Sleep(500 * time.Millisecond) {
 				if _, err := f.Credential.Lease(t.Context()); err == nil {
 					t.Fatal("the plugin did not fail")
 				}

@@ -101,7 +101,7 @@ func TestEverySequenceOfThreeFileConditions(t *testing.T) {
 			lastGood := 0
 			end := expiry
 			expectAfter := func(d time.Duration) {
-				advance(d)
+				synctest.Sleep(d)
 				f.reloadNow()
 				want := strconv.Itoa(lastGood)
 				if !time.Now().Before(end) {
@@ -153,7 +153,7 @@ func TestABrokenKubeconfigDoesNotHideADeletedKey(t *testing.T) {
 		f.damage("config", "malformed")
 		f.damage("key", "deleted")
 		f.reloadNow()
-		advance(fileGrace)
+		synctest.Sleep(fileGrace)
 		if got := versionInUse(t, f.keeper); got != "none" {
 			t.Errorf("the certificate of %s is still in use", got)
 		}
@@ -190,7 +190,7 @@ func TestOnlyTheTokenFileOfAClustersKubeconfigCanBeMissing(t *testing.T) {
 					f.put("token", strconv.Itoa(i+1))
 					f.damage("token", step.token)
 					f.reloadNow()
-					advance(fileGrace)
+					synctest.Sleep(fileGrace)
 					if got := versionInUse(t, f.keeper); got != step.want {
 						t.Errorf("after step %d (%s), version %s is in use, want %s", i+1, step.token, got, step.want)
 					}

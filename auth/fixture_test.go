@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -146,12 +145,6 @@ func (f *fixture) replaceFetch(fetch func(context.Context) (*source.Credential, 
 	f.Kubeconfig.mu.Lock()
 	defer f.Kubeconfig.mu.Unlock()
 	f.loaded.source.Fetch = fetch
-}
-
-// advance moves the clock of a synctest bubble and lets everything settle.
-func advance(d time.Duration) {
-	<-time.After(d)
-	synctest.Wait()
 }
 
 // jwt returns an unsigned token that expires at exp.

@@ -162,7 +162,7 @@ func TestRunLoadsAChangedKubeconfig(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- f.Run(ctx) }()
-		tick := func() { advance(pollInterval) }
+		tick := func() { synctest.Sleep(pollInterval) }
 
 		tick()
 		if f.token() != "Bearer one" || len(changes) != 0 {
@@ -307,12 +307,12 @@ func TestTokenOfAVanishedFileIsUsedForAnotherMinute(t *testing.T) {
 				f.Kubeconfig = k
 				f.remove("token")
 				f.reloadNow()
-				advance(c.holds - time.Millisecond)
+				synctest.Sleep(c.holds - time.Millisecond)
 				f.reloadNow() // does not start the minute again
 				if got := f.token(); got != "Bearer "+token {
 					t.Errorf("just before the end: %q", got)
 				}
-				advance(time.Millisecond)
+				synctest.Sleep(time.Millisecond)
 				_, err = f.Lease(t.Context())
 				if err == nil || !strings.Contains(err.Error(), path) || strings.Contains(err.Error(), token) {
 					t.Errorf("error after the end = %v, want the file named", err)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -29,7 +30,7 @@ func TestPanicInAFetchFailsOnlyThatFetch(t *testing.T) {
 		plant.At(t, "credential fetch")
 		_, err := f.Lease(t.Context())
 		wantPanicked(t, err)
-		advance(firstBackoff)
+		synctest.Sleep(firstBackoff)
 		l, err := f.Lease(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -38,7 +39,7 @@ func TestPanicInAFetchFailsOnlyThatFetch(t *testing.T) {
 		plant.At(t, "refused credential")
 		_, err = f.Refused(t.Context(), l)
 		wantPanicked(t, err)
-		advance(forcedRefreshInterval)
+		synctest.Sleep(forcedRefreshInterval)
 		if newer, err := f.Refused(t.Context(), l); err != nil || newer.same(l) {
 			t.Errorf("%v, want another credential", err)
 		}

@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -21,7 +22,7 @@ func TestWhichFailuresAClientCannotWaitOut(t *testing.T) {
 			p.fails.Store(true)
 			withPlugin(t, p, func(t *testing.T, f *fixture) {
 				f.rules.trusted = test.daemon
-				for began := time.Now(); time.Since(began) < time.Minute; advance(time.Second / 2) {
+				for began := time.Now(); time.Since(began) < time.Minute; synctest.Sleep(time.Second / 2) {
 					want := time.Since(began) >= test.from
 					_, err := f.Lease(t.Context())
 					if lasting, lasts := errors.AsType[permanentError](err); lasts != want || lasting.Advice() != test.advice {

@@ -100,18 +100,18 @@ func TestRenewalBeforeExpiryBlocksNobody(t *testing.T) {
 	p := &fakePlugin{takes: time.Second, ttl: 100 * time.Second}
 	withPlugin(t, p, func(t *testing.T, f *fixture) {
 		f.token()
-		advance(75 * time.Second)
+		synctest.Sleep(75 * time.Second)
 		f.token()
 		synctest.Wait()
 		if n := p.runs.Load(); n != 1 {
 			t.Fatalf("%d runs at 75 %% of the lifetime, want 1", n)
 		}
-		advance(11 * time.Second)
+		synctest.Sleep(11 * time.Second)
 		asked := time.Now()
 		if got := f.token(); got != "Bearer t1" || !time.Now().Equal(asked) {
 			t.Errorf("while renewing: %q after %s, want t1 at once", got, time.Since(asked))
 		}
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		if got := f.token(); got != "Bearer t2" || p.runs.Load() != 2 {
 			t.Errorf("after the renewal: %q, %d runs", got, p.runs.Load())
 		}
@@ -123,19 +123,19 @@ func TestFailedRenewalKeepsTheCredentialUntilItExpires(t *testing.T) {
 	withPlugin(t, p, func(t *testing.T, f *fixture) {
 		f.token()
 		p.fails.Store(true)
-		advance(86 * time.Second)
+		synctest.Sleep(86 * time.Second)
 		f.token()
 		synctest.Wait()
 		if got := f.token(); got != "Bearer t1" || p.runs.Load() != 2 {
 			t.Fatalf("token %q after %d runs", got, p.runs.Load())
 		}
-		advance(5 * time.Second) // past 90 s: within the leeway of a tenth
+		synctest.Sleep(5 * time.Second) // past 90 s: within the leeway of a tenth
 		_, err := f.Lease(t.Context())
 		if err == nil || !strings.Contains(err.Error(), `credential "prod": exec plugin fake-plugin: exit code 1`) {
 			t.Errorf("error = %v", err)
 		}
 		p.fails.Store(false)
-		advance(maxBackoff)
+		synctest.Sleep(maxBackoff)
 		if got := f.token(); !strings.HasPrefix(got, "Bearer t") || got == "Bearer t1" {
 			t.Errorf("token after recovery = %q", got)
 		}
@@ -162,7 +162,7 @@ func TestFailingPluginIsNotRunForEachRequest(t *testing.T) {
 			if p.runs.Load() != before {
 				at = append(at, time.Since(start))
 			}
-			advance(100 * time.Millisecond)
+			synctest.Sleep(100 * time.Millisecond)
 		}
 		want := []time.Duration{0, time.Second, 2 * time.Second, 3 * time.Second, 4 * time.Second, 5 * time.Second, 6 * time.Second}
 		if diff := cmp.Diff(want, at); diff != "" {
@@ -201,7 +201,7 @@ func TestWaitersHonourTheirOwnContext(t *testing.T) {
 			t.Errorf("Lease = %v after %s, want the deadline after 500ms", err, time.Since(start))
 		}
 		// The run goes on, and its result is there for the next.
-		advance(30 * time.Second)
+		synctest.Sleep(30 * time.Second)
 		if got := f.token(); got != "Bearer t1" || p.runs.Load() != 1 {
 			t.Errorf("token %q, %d runs", got, p.runs.Load())
 		}
@@ -227,13 +227,13 @@ func TestCloseStopsThePluginAndStaysClosed(t *testing.T) {
 			_, err := f.Lease(t.Context())
 			failed <- err
 		}()
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		start := time.Now()
 		f.Close()
 		if err := <-failed; !errors.Is(err, context.Canceled) || !time.Now().Equal(start) {
 			t.Errorf("Lease = %v, %s after Close", err, time.Since(start))
 		}
-		advance(maxBackoff)
+		synctest.Sleep(maxBackoff)
 		if _, err := f.Lease(t.Context()); !errors.Is(err, ErrClosed) {
 			t.Errorf("Lease after Close = %v", err)
 		}
@@ -278,7 +278,7 @@ func TestRefused(t *testing.T) {
 			if _, err := f.Refused(t.Context(), l); !errors.Is(err, ErrNoNewerCredential) || p.runs.Load() != 2 {
 				t.Errorf("at once: %v, %d runs, want ErrNoNewerCredential and no run", err, p.runs.Load())
 			}
-			advance(forcedRefreshInterval)
+			synctest.Sleep(forcedRefreshInterval)
 			if _, err := f.Refused(t.Context(), l); err != nil || p.runs.Load() != 3 {
 				t.Errorf("after 5 s: %v, %d runs", err, p.runs.Load())
 			}
@@ -344,7 +344,7 @@ func TestPluginOfAReplacedUserIsNotUsed(t *testing.T) {
 			}
 			got <- l.Authorization().Reveal()
 		}()
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		f.write(kubeconfig("https://127.0.0.1", clientcmdapi.AuthInfo{Token: "other-user"}))
 		f.reloadNow()
 		if token := <-got; token != "Bearer other-user" {

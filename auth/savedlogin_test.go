@@ -88,7 +88,7 @@ func TestAChangeOfTheSavedLoginTakesEffectAtOnce(t *testing.T) {
 				for range 30 {
 					f.reloadNow()
 					_, _ = f.Lease(Unattended(f.t.Context()))
-					advance(2 * time.Second)
+					synctest.Sleep(2 * time.Second)
 				}
 				if got := f.sends(); got != c.want || f.Endpoint().Generation != generation {
 					t.Errorf("requests have %q, want %q on the same connections", got, c.want)
@@ -112,7 +112,7 @@ func TestATokenThatWasBeingFetchedDuringALogoutIsNotUsed(t *testing.T) {
 	withLogin(t, func(f *loginFixture) {
 		sent := make(chan string)
 		go func() { sent <- f.sends() }()
-		advance(time.Second / 2)
+		synctest.Sleep(time.Second / 2)
 		f.remove("login")
 		f.reloadNow()
 		if got := <-sent; got != "" {

@@ -81,13 +81,13 @@ func TestTokenIsRenewedByTheExpiryThatTheServerNamed(t *testing.T) {
 		if got := time.Until(first.Expiry()); got != 20*time.Minute {
 			t.Errorf("the lease holds %s, want the server's 20m", got)
 		}
-		advance(14 * time.Minute) // 70 %
+		synctest.Sleep(14 * time.Minute) // 70 %
 		f.token()
 		synctest.Wait()
 		if n != 1 {
 			t.Fatalf("%d requests at 70 %% of the lifetime, want 1", n)
 		}
-		advance(3*time.Minute + time.Second) // 85 %
+		synctest.Sleep(3*time.Minute + time.Second) // 85 %
 		if f.must() != first {
 			t.Error("the renewal made its first caller wait")
 		}
@@ -183,7 +183,7 @@ func TestTokenRecoversWithItsCluster(t *testing.T) {
 					if _, err := f.Credential.Lease(ctx); err == nil {
 						break
 					}
-					advance(time.Second)
+					synctest.Sleep(time.Second)
 				}
 				if got := time.Since(last); got != 10*time.Second {
 					t.Errorf("%s: the token came %s after the last failed request, want 10s", name, got)

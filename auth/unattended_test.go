@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -13,7 +14,7 @@ func probeFor(f *fixture, p *fakePlugin, d time.Duration, refused bool) int32 {
 		if l, err := f.Lease(ctx); err == nil && refused {
 			_, _ = f.Refused(ctx, l)
 		}
-		advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 	}
 	return p.runs.Load() - before
 }

@@ -74,7 +74,7 @@ func TestASlowHookDelaysNoRequest(t *testing.T) {
 		if most := maxChanges + 1; n > most { // one for each other member
 			t.Errorf("%d changes wait, want at most %d", n, most)
 		}
-		advance((maxChanges + 2) * time.Hour)
+		synctest.Sleep((maxChanges + 2) * time.Hour)
 		equal(t, "what was heard last", last, map[string]BreakerState{"a": BreakerClosed, "b": BreakerHalfOpen})
 	})
 }

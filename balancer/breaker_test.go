@@ -17,7 +17,7 @@ func play(t *testing.T, p *Pool[string], id, script string) {
 	t.Helper()
 	for word := range strings.FieldsSeq(script) {
 		if d, err := time.ParseDuration(word); err == nil {
-			advance(d)
+			synctest.Sleep(d)
 			continue
 		}
 		for _, c := range word {
@@ -65,11 +65,11 @@ func TestABreakerKnowsItsCause(t *testing.T) {
 		play(t, p, "b", "FFFFF 3s")
 		equal(t, "after a row", p.BreakerCause("b"), "it failed 5 requests in a row")
 		p.OpenBreaker("b", "broken")
-		advance(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		equal(t, "the new cause", p.BreakerCause("b"), "broken")
 		equal(t, "after the original time", status(t, p, "b").Breaker, BreakerHalfOpen)
 		p.OpenBreaker("b", "broken")
-		advance(7 * time.Second)
+		synctest.Sleep(7 * time.Second)
 		equal(t, "within the doubled time", status(t, p, "b").Breaker, BreakerOpen)
 	})
 }
@@ -94,7 +94,7 @@ func TestBreakerCountsAsGobreaker(t *testing.T) {
 			failures := random.Float64() * 0.6
 			for n := range 2000 {
 				if random.IntN(20) == 0 {
-					advance(time.Duration(random.IntN(20)) * 100 * time.Millisecond)
+					synctest.Sleep(time.Duration(random.IntN(20)) * 100 * time.Millisecond)
 				}
 				o, done := Success, error(nil)
 				if random.Float64() < failures {
@@ -157,7 +157,7 @@ func expectOpenTime(t *testing.T, p *Pool[string], recorded func() []change, mea
 	t.Helper()
 	equal(t, "breaker", status(t, p, "a").Breaker, BreakerOpen)
 	recorded()
-	advance(2 * mean)
+	synctest.Sleep(2 * mean)
 	changes := recorded()
 	if len(changes) != 1 || changes[0].To != BreakerHalfOpen {
 		t.Fatalf("changes %+v, want to half-open", changes)
@@ -180,13 +180,13 @@ func TestOpenTimeDoubles(t *testing.T) {
 		equal(t, "breaker", status(t, p, "a").Breaker, BreakerClosed)
 
 		// Open again before a healthy minute: as long as before.
-		advance(59 * time.Second)
+		synctest.Sleep(59 * time.Second)
 		report(t, p, "a", times(5, Failure)...)
 		expectOpenTime(t, p, recorded, time.Minute)
 		p.HalfOpenResult("a", true)
 
 		// After a healthy minute: as at first.
-		advance(60 * time.Second)
+		synctest.Sleep(60 * time.Second)
 		report(t, p, "a", times(5, Failure)...)
 		expectOpenTime(t, p, recorded, 5*time.Second)
 		p.HalfOpenResult("a", true)
@@ -224,7 +224,7 @@ func TestOnlyAProbeDecidesHalfOpen(t *testing.T) {
 		equal(t, "successes while it is half-open", status(t, p, "a").Breaker, BreakerHalfOpen)
 		report(t, p, "a", times(50, Failure)...)
 		equal(t, "failures while it is half-open", status(t, p, "a").Breaker, BreakerHalfOpen)
-		advance(time.Hour)
+		synctest.Sleep(time.Hour)
 		equal(t, "an hour without a probe", status(t, p, "a").Breaker, BreakerHalfOpen)
 		p.HalfOpenResult("a", true)
 		equal(t, "a passed probe", status(t, p, "a").Breaker, BreakerClosed)
@@ -282,7 +282,7 @@ func TestCountsStartAgainWhenItCloses(t *testing.T) {
 		p.Set(testMembers(Ready))
 		report(t, p, "a", times(1000, Success)...)
 		report(t, p, "a", times(5, Failure)...)
-		advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		p.HalfOpenResult("a", true)
 		play(t, p, "a", strings.Repeat("FS", 10)+"F")
 		equal(t, "breaker", status(t, p, "a").Breaker, BreakerOpen)
@@ -320,10 +320,10 @@ func TestARecoveredMemberHasAClosedBreaker(t *testing.T) {
 						}
 						report(t, p, "a", times(5, Failure)...)
 						enter(away)
-						advance(time.Second)
+						synctest.Sleep(time.Second)
 						enter(comeBack)
 						equal(t, "breaker", status(t, p, "a").Breaker, BreakerClosed)
-						advance(time.Minute) // the open time expires, with no effect
+						synctest.Sleep(time.Minute) // the open time expires, with no effect
 						var got []BreakerState
 						for _, c := range recorded() {
 							got = append(got, c.To)
@@ -352,7 +352,7 @@ func TestOpenTimeDoesNotGrowWhileAMemberIsDown(t *testing.T) {
 		report(t, p, "a", times(5, Failure)...)
 		p.SetClass("a", Down)
 		for range 100 {
-			advance(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			p.HalfOpenResult("a", false)
 		}
 		equal(t, "breaker", status(t, p, "a").Breaker, BreakerHalfOpen)
@@ -368,7 +368,7 @@ func TestOnBreakerGetsEachChangeOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, recorded := newRecordingPool(t, Ready, Ready)
 		report(t, p, "a", times(20, Failure)...)
-		advance(6 * time.Second)
+		synctest.Sleep(6 * time.Second)
 		p.HalfOpenResult("a", true)
 		var got []string
 		for _, c := range recorded() {
@@ -392,7 +392,7 @@ func TestOnBreakerMayUseThePool(t *testing.T) {
 		p.Set(testMembers(Ready))
 		run(t, p)
 		report(t, p, "a", times(5, Failure)...)
-		advance(6 * time.Second)
+		synctest.Sleep(6 * time.Second)
 		// Half-open, it reports a passed probe; closed, five failures more.
 		equal(t, "states", states, []BreakerState{BreakerOpen, BreakerHalfOpen, BreakerClosed, BreakerOpen})
 	})
@@ -413,7 +413,7 @@ func TestARemovedMembersBreakerReportsNothing(t *testing.T) {
 			a.Report(Failure)
 			a.Done()
 		}
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		equal(t, "changes after they were removed", recorded(), []change(nil))
 		equal(t, "breaker of the new one", status(t, p, "a").Breaker, BreakerClosed)
 	})

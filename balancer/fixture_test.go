@@ -3,17 +3,9 @@ package balancer
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
-
-// advance moves the clock forward by d, and lets everything due in it happen.
-func advance(d time.Duration) {
-	<-time.After(d)
-	synctest.Wait()
-}
 
 // newTestPool returns a pool of members a, b, c…, one for each class.
 func newTestPool(policy Policy, classes ...Class) *Pool[string] {

@@ -49,7 +49,7 @@ func (r *regions) place(latencies ...time.Duration) {
 // probe takes samples for some time, while the client sends nothing.
 func (r *regions) probe(d time.Duration) {
 	for range d / sampleInterval {
-		advance(sampleInterval)
+		synctest.Sleep(sampleInterval)
 		for _, id := range []string{"a", "b", "c"} {
 			r.ObserveLatency(id, r.latency(id))
 		}
@@ -163,11 +163,11 @@ func TestAnUnknownLatencyDiscardsTheSamples(t *testing.T) {
 func TestOldSamplesMoveNoClient(t *testing.T) {
 	withRegions(t, func(r *regions) {
 		r.probe(time.Minute)
-		advance(maxSampleAge + time.Second)
+		synctest.Sleep(maxSampleAge + time.Second)
 		equal(t, "after a pause", ask(r.Pool, Request{Key: "k"}), "a")
 		r.probe(sampleInterval)
 		r.MoveToFaster()
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		equal(t, "after a pause that began with MoveToFaster", ask(r.Pool, Request{Key: "k"}), "b")
 		equal(t, "reports", r.reports, []string{"a 300ms to b 10ms"})
 	})

@@ -15,7 +15,7 @@ func TestABreakerHalfOpensDespiteAPanic(t *testing.T) {
 		p := newTestPool(PolicySticky, Ready, Ready)
 		play(t, p, "a", "FFFFF")
 		planted.Await()
-		advance(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		equal(t, "breaker", status(t, p, "a").Breaker, BreakerHalfOpen)
 	})
 }

@@ -37,7 +37,7 @@ func TestConnectionsSpreadAfterARollingRestart(t *testing.T) {
 					for _, p := range pools {
 						p.SetClass(id, Ready)
 					}
-					advance(20 * time.Second)
+					synctest.Sleep(20 * time.Second)
 				}
 				count := map[string]int{}
 				for _, a := range at {

@@ -23,16 +23,16 @@ func TestAPausedMemberGetsOnlyClientsRequests(t *testing.T) {
 		}
 
 		p.Pause(other, time.Hour)
-		advance(8*time.Second - 1)
+		synctest.Sleep(8*time.Second - 1)
 		equal(t, "all are paused", p.AllPaused(), true)
 		if a, ok := p.Pick(own); ok {
 			t.Errorf("kuberelay's own request goes to %s", a.ID())
 		}
 
-		advance(1)
+		synctest.Sleep(1)
 		equal(t, "kuberelay's own request after the pause", picked(t, p, own), bound)
 		equal(t, "the long pause lasts", p.Paused(other), true)
-		advance(maxPause)
+		synctest.Sleep(maxPause)
 		equal(t, "the long pause lasts after a minute", p.Paused(other), false)
 	})
 }
@@ -60,11 +60,11 @@ func TestAPauseForOneClientLeavesTheOthersAlone(t *testing.T) {
 			p.PauseFor(id, &batch, time.Hour)
 			p.PauseFor(id, &batch, time.Second)
 		}
-		advance(maxPause - 1)
+		synctest.Sleep(maxPause - 1)
 		expect("the throttled client", &batch, true)
 		expect("another client", &alice, false)
 		expect("a lookup", nil, false)
-		advance(1)
+		synctest.Sleep(1)
 		expect("the throttled client after a minute", &batch, false)
 		p.Pause("a", time.Second)
 		p.Pause("b", time.Second)

@@ -229,14 +229,14 @@ func TestSlowStartGrowsEvenly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestPool(PolicyRandom, Ready, Ready)
 		p.SetClass("a", Down)
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		p.SetClass("a", Ready)
 		for _, want := range []float64{0.1, 0.4, 0.7, 1, 1} {
 			got := status(t, p, "a").Weight
 			if got < want-0.001 || got > want+0.001 {
 				t.Errorf("weight %.3f, want %.1f", got, want)
 			}
-			advance(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 		}
 	})
 }

@@ -60,7 +60,7 @@ func (w *walk) step() {
 	case n < 97:
 		w.pool.HalfOpenResult(w.id(), w.IntN(2) == 0)
 	default:
-		advance(time.Duration(w.IntN(5000)) * time.Millisecond)
+		synctest.Sleep(time.Duration(w.IntN(5000)) * time.Millisecond)
 	}
 	w.counts()
 }

@@ -47,7 +47,7 @@ func TestBindingsAreStableInAStablePool(t *testing.T) {
 					return own, others
 				}
 				for round := range 3 {
-					advance(bindingIdle)
+					synctest.Sleep(bindingIdle)
 					if _, others := moved(""); others != 0 {
 						t.Fatalf("round %d: %d identities moved", round, others)
 					}
@@ -84,7 +84,7 @@ func TestAFloodOfIdentitiesEvictsNoBinding(t *testing.T) {
 		for i := range 420_000 {
 			ask(p, Request{Key: madeUp(i)})
 			if i%50_000 == 0 {
-				advance(time.Second)
+				synctest.Sleep(time.Second)
 			}
 		}
 		equal(t, "identities that are remembered", p.bindings.len(), maxBindings)
@@ -128,7 +128,7 @@ func TestIdleIdentitiesAreForgotten(t *testing.T) {
 		equal(t, "identities at first", p.bindings.len(), 100_000)
 		stays := ask(p, Request{Key: "stays"})
 		for range 12 {
-			advance(time.Minute)
+			synctest.Sleep(time.Minute)
 			equal(t, "the one that stays", ask(p, Request{Key: "stays"}), stays)
 		}
 		equal(t, "identities in the end", p.bindings.len(), 1)
@@ -155,7 +155,7 @@ func TestCountsStayRightAsClientsComeAndGo(t *testing.T) {
 				}
 			}
 			c.SetClass(string(rune('a'+random.IntN(3))), Ready)
-			advance(time.Duration(random.IntN(120)) * time.Second)
+			synctest.Sleep(time.Duration(random.IntN(120)) * time.Second)
 			want := make([]int, 3)
 			for key, at := range used {
 				if time.Since(at) > bindingIdle {
@@ -166,7 +166,7 @@ func TestCountsStayRightAsClientsComeAndGo(t *testing.T) {
 			}
 			equal(t, fmt.Sprint("clients after ", next), c.counts(), want)
 		}
-		advance(24 * time.Hour)
+		synctest.Sleep(24 * time.Hour)
 		equal(t, "clients in the end", c.counts(), []int{0, 0, 0})
 		if left := len(c.bindings.clients) + len(c.bindings.byLastRequest); left > 0 || len(c.moves) == 0 {
 			t.Errorf("%d counts are left after %d moves", left, len(c.moves))

@@ -30,7 +30,7 @@ func withCrowd(t *testing.T, clients int, test func(c *crowd)) {
 
 func (c *crowd) send(d time.Duration, r Request) {
 	for range d / time.Second {
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		for _, r.Key = range c.keys {
 			c.at[r.Key] = ask(c.Pool, r)
 		}
@@ -46,7 +46,7 @@ func (c *crowd) gather() {
 	c.read(time.Second)
 	c.SetClass("b", Ready)
 	c.SetClass("c", Ready)
-	advance(readyBeforeMoves)
+	synctest.Sleep(readyBeforeMoves)
 }
 
 func (c *crowd) counts() (counts []int) {
@@ -81,7 +81,7 @@ func TestNewClientsFollowSlowStart(t *testing.T) {
 	withCrowd(t, 255, func(c *crowd) {
 		c.SetClass("a", Down)
 		c.SetClass("a", Ready)
-		advance(14 * time.Second)
+		synctest.Sleep(14 * time.Second)
 		c.read(time.Second)
 		equal(t, "clients at a weight of 0.55", c.counts(), []int{55, 100, 100})
 	})
@@ -153,7 +153,7 @@ func TestNobodyMovesInASteadyDay(t *testing.T) {
 					t.Fatalf("%s has moved", key)
 				}
 			}
-			advance(time.Duration(random.IntN(60_000)) * time.Millisecond)
+			synctest.Sleep(time.Duration(random.IntN(60_000)) * time.Millisecond)
 		}
 		c.wantEven()
 	})
@@ -303,7 +303,7 @@ func TestAClientCountsForFiveMinutes(t *testing.T) {
 		c.read(time.Second)
 		c.send(5*time.Minute, Request{Own: true}) // as an idle proxy does
 		equal(t, "clients in time", c.counts(), []int{1, 1, 1})
-		advance(time.Second)
+		synctest.Sleep(time.Second)
 		equal(t, "clients after that", c.counts(), []int{0, 0, 0})
 	})
 }

@@ -63,10 +63,10 @@ func TestStickyEndsFiveMinutesAfterTheLastUse(t *testing.T) {
 		read := Request{Key: "k", Kind: CachedRead}
 		first := hold(t, p, 10, read).ID() // so that it is nobody's second choice
 		for range 5 {
-			advance(5 * time.Minute)
+			synctest.Sleep(5 * time.Minute)
 			equal(t, "in time", picked(t, p, read), first)
 		}
-		advance(5*time.Minute + time.Second)
+		synctest.Sleep(5*time.Minute + time.Second)
 		retry := read
 		retry.Tried = []string{first}
 		picked(t, p, retry) // a retry binds nothing, and revives nothing

@@ -26,10 +26,10 @@ func TestWaitIsWoken(t *testing.T) {
 				for range cap(woken) {
 					go func() { woken <- p.Wait(ctx) }()
 				}
-				advance(time.Second)
+				synctest.Sleep(time.Second)
 				p.Drain("a", true) // a change, but none for the better
 				p.SetClass("a", Misconfigured)
-				advance(time.Millisecond)
+				synctest.Sleep(time.Millisecond)
 				equal(t, "woken", len(woken), 0)
 				start := time.Now()
 				test.wake(p)

@@ -46,8 +46,7 @@ audit: {file: DIR/audit}
 		d.life.loop(configWatchGuard, d.reloader.watchFiles)
 		after := func(wait time.Duration, wantRejected, wantReloaded int) {
 			t.Helper()
-			time.Sleep(wait)
-			synctest.Wait()
+			synctest.Sleep(wait)
 			rejected := logs.FilterMessageSnippet("reload rejected").Len()
 			reloaded := logs.FilterMessage("configuration reloaded").Len()
 			if rejected != wantRejected || reloaded != wantReloaded {

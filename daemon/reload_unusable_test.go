@@ -129,8 +129,7 @@ func removeClientDespite(t *testing.T, file string, damage func(string) error) {
 
 	in.must(damage(in.path(file)))
 	in.write("config.yaml", strings.Replace(configWithFiles, leavingClient, "", 1))
-	time.Sleep(3 * filePoll)
-	synctest.Wait()
+	synctest.Sleep(3 * filePoll)
 	if d.clients.access.Load().Clients["leaving"] != nil {
 		t.Fatalf("the client is still served: %v", d.reloader.state.Load().err)
 	}

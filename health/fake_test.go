@@ -165,8 +165,7 @@ func (b *harness) run() {
 
 // until lets the bubble's clock reach d after the start.
 func (b *harness) until(d time.Duration) {
-	<-time.After(time.Until(b.start.Add(d)))
-	synctest.Wait()
+	synctest.Sleep(time.Until(b.start.Add(d)))
 }
 
 // take returns what was noted since the last call.

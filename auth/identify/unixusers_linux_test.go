@@ -107,8 +107,7 @@ func TestUsersAreFollowed(t *testing.T) {
 			{"a user becomes root", func() { service.has("ldap-alice:0") }, 6 * time.Minute, "- - - dave -", "user ldap-alice has uid 0"},
 		} {
 			step.do()
-			time.Sleep(step.after)
-			synctest.Wait()
+			synctest.Sleep(step.after)
 			mu.Lock()
 			if got := clientsOf(t, d, 20001, 20002, 20003, 20004, 20005); got != step.want {
 				t.Errorf("%s: clients %q, want %q", step.name, got, step.want)

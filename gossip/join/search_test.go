@@ -132,8 +132,7 @@ func TestFailedLookupIsLoggedOnceForEachPeer(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
 		seeds := []string{"one.example.org", "two.example.org", "exec:" + script(t, "echo failed in $$ >&2; exit 1") + " --token=secret"}
 		f, _ := search(t, &names{}, zap.New(core), seeds)
-		time.Sleep(9 * interval)
-		synctest.Wait()
+		synctest.Sleep(9 * interval)
 		if f.unresolved < 3*8 {
 			t.Errorf("%d look-ups failed in 9 rounds", f.unresolved)
 		}

@@ -74,8 +74,7 @@ func TestOutputAwaitingEncryptionIsSyncedInTheSameRound(t *testing.T) {
 		c := r.open(v5)
 		for round := range 50 { // the background's goroutines wake up in any order
 			c.send(stdout, "x")
-			time.Sleep(interval)
-			synctest.Wait()
+			synctest.Sleep(interval)
 			equal(t, []any{strings.Count(c.content(), "\n"), c.file.unsynced.Load()}, []any{round + 2, false})
 		}
 	})

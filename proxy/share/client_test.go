@@ -52,19 +52,11 @@ func inWorld(t *testing.T, test func(w *world)) {
 	})
 }
 
-// elapse advances the fake clock, and pass also waits for what happens then.
-func elapse(d time.Duration) { time.Sleep(d) }
-
-func pass(d time.Duration) {
-	elapse(d)
-	synctest.Wait()
-}
-
 // want lets a second pass, and counts the API server's watches, the shared ones among them,
 // and their clients.
 func (w *world) want(open, shared, clients int) {
 	w.t.Helper()
-	pass(time.Second)
+	synctest.Sleep(time.Second)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if got, want := [3]int{len(w.open), int(w.watches.Load()), int(w.readers.Load())}, [3]int{open, shared, clients}; got != want {

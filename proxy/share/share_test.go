@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
@@ -29,7 +30,7 @@ func TestAWatchWithoutATwinHasNoFeed(t *testing.T) {
 func TestAThousandWatchesCostOne(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.startSharing(1000)
-		for _, disturb := range []func(){w.crash, func() { pass(lifetime) }} {
+		for _, disturb := range []func(){w.crash, func() { synctest.Sleep(lifetime) }} {
 			w.happen(0)
 			disturb()
 			w.happen(0)
@@ -96,13 +97,13 @@ func TestASlowClientFallsOutAloneAndJoinsAgain(t *testing.T) {
 		w.clients[0].stall.Store(int64(time.Minute))
 		for range 7 {
 			w.happen(ringBytes / 4)
-			pass(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		if kept := processRings.bytes.Load(); kept > ringBytes {
 			t.Errorf("the ring has %d bytes", kept)
 		}
 		w.wantRequests(0)
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.want(1, 1, 3)
 		w.wantRequests(1)
 		w.wantTruth()
@@ -117,10 +118,10 @@ func TestEachClientHasItsOwnEndAndBookmarks(t *testing.T) {
 		w.want(1, 1, 4)
 		starter.leave()
 		w.send("BOOKMARK")
-		pass(17 * time.Second)
+		synctest.Sleep(17 * time.Second)
 		starter.wantEnd(context.Canceled)
 		first.wantEnd(nil)
-		pass(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		first.wantEnd(io.EOF)
 		if id := first.seat.SharedWatch(); id == "" || id == "personal" {
 			t.Errorf("the shared watch has the Audit-ID %q", id)
@@ -130,10 +131,10 @@ func TestEachClientHasItsOwnEndAndBookmarks(t *testing.T) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
-		pass(time.Hour)
+		synctest.Sleep(time.Hour)
 		marked.wantEnd(nil)
 		w.want(1, 1, 2)
-		pass(time.Hour)
+		synctest.Sleep(time.Hour)
 		marked.wantEnd(io.EOF)
 		endless.wantEnd(nil)
 	})
@@ -143,12 +144,12 @@ func TestARightThatIsTakenAwayEndsWatchesInTime(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.startSharing(2)
 		w.change(func() { w.code = http.StatusForbidden })
-		pass(authorizedFor)
+		synctest.Sleep(authorizedFor)
 		for range 3 {
 			w.watch(origin, "")
 		}
 		w.want(1, 1, 2)
-		pass(lifetime - authorizedFor)
+		synctest.Sleep(lifetime - authorizedFor)
 		for _, c := range w.clients {
 			c.wantEnd(errRefused)
 		}
@@ -158,7 +159,7 @@ func TestARightThatIsTakenAwayEndsWatchesInTime(t *testing.T) {
 func TestOneRequestAuthorizesAllNewcomers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.startSharing(2)
-		pass(authorizedFor)
+		synctest.Sleep(authorizedFor)
 		for range 50 {
 			w.watch(origin, "")
 		}
@@ -170,13 +171,13 @@ func TestOneRequestAuthorizesAllNewcomers(t *testing.T) {
 func TestNobodyWaitsLongForAnotherRequest(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.startSharing(2)
-		pass(authorizedFor)
+		synctest.Sleep(authorizedFor)
 		w.change(func() { w.latency = time.Hour })
 		w.watch(origin, "")
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		w.change(func() { w.latency = 0 })
 		w.watch(origin, "")
-		pass(responseTimeout)
+		synctest.Sleep(responseTimeout)
 		w.want(1, 1, 3)
 	})
 }
@@ -186,9 +187,9 @@ func TestOnlyTheClientWhoseVersionIsTooOldGetsTheError(t *testing.T) {
 		w.happen(0)
 		w.oldest = w.version()
 		before := w.watch(w.version(), "")
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		old := w.watch(origin, "")
-		pass(0)
+		synctest.Sleep(0)
 		after := w.watch(w.version(), "")
 		w.want(1, 1, 2)
 		old.wantEnd(io.EOF)
@@ -258,7 +259,7 @@ func TestEveryClientGetsTheHistory(t *testing.T) {
 				for _, c := range w.clients {
 					c.stall.Store(0)
 				}
-				pass(5 * time.Minute)
+				synctest.Sleep(5 * time.Minute)
 				w.wantTruth()
 			})
 		})
@@ -283,6 +284,6 @@ func (w *world) step(random *rand.Rand) {
 	case n < 70:
 		w.send("BOOKMARK")
 	default: // the next step races with the timers that end now
-		elapse([]time.Duration{time.Millisecond, settleTime, settleTime + time.Millisecond, authorizedFor, time.Minute}[random.IntN(5)])
+		time.Sleep([]time.Duration{time.Millisecond, settleTime, settleTime + time.Millisecond, authorizedFor, time.Minute}[random.IntN(5)])
 	}
 }

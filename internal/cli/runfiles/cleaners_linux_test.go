@@ -40,8 +40,7 @@ func TestCleanersLeaveTheFilesOfARun(t *testing.T) {
 					t.Errorf("the access time of %s is %v ahead, which would not outlast a holiday", path, ahead)
 				}
 			}
-			time.Sleep(60 * 24 * time.Hour)
-			synctest.Wait()
+			synctest.Sleep(60 * 24 * time.Hour)
 		}
 	})
 }

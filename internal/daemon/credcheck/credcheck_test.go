@@ -59,8 +59,7 @@ func TestOnlyACheckDecidesThatACredentialIsRefused(t *testing.T) {
 				lease, _ := prod.Lease(ctx)
 				_, _ = prod.Refused(ctx, lease)
 			}
-			time.Sleep(interval)
-			synctest.Wait()
+			synctest.Sleep(interval)
 			status := m.Describe(admin.CredentialStatus{Name: "broker"})
 			if n := checks.Swap(0); n != step.checks || prod.IsRefused(false) != step.refused || staging.IsRefused(false) {
 				t.Errorf("%s: %d checks, refused: %v", step.name, n, prod.IsRefused(false))
@@ -91,8 +90,7 @@ func TestASilentClusterDelaysNoCheckOfAnother(t *testing.T) {
 			}
 			return false, ctx.Err()
 		}})
-		time.Sleep(3 * interval)
-		synctest.Wait()
+		synctest.Sleep(3 * interval)
 		if m.Err(prod, true) != nil || m.Err(dev, true) == nil || silent.Load() != 1 {
 			t.Errorf("prod: %v; dev: %v, after %d checks; want only dev refused, and one check under way", m.Err(prod, true), m.Err(dev, true), silent.Load())
 		}
@@ -107,8 +105,7 @@ func TestACheckThatPanicsIsRepeated(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go m.Run(ctx, Options{Log: zap.NewNop(), Event: func(admin.Event) {}, Check: func(context.Context, Use) (bool, error) { return false, nil }})
-		time.Sleep(2 * interval)
-		synctest.Wait()
+		synctest.Sleep(2 * interval)
 		if err := m.Err(Use{"broker", "prod"}, true); err != nil {
 			t.Errorf("after the second check: %v", err)
 		}

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -46,8 +45,7 @@ func TestImpersonationIsTriedUntilTheClusterSeesIt(t *testing.T) {
 			{"forbidden", 3, whoami.ErrForbidden, true, false},
 		} {
 			current.Store(&s)
-			time.Sleep(maxPause + 10*interval)
-			synctest.Wait()
+			synctest.Sleep(maxPause + 10*interval)
 			asks, ignored := asked.Swap(false), m.Watch(use, nil).ImpersonationIgnored()
 			if shown := m.Describe(admin.CredentialStatus{Name: "broker"}).Error; asks != s.asks || ignored != s.ignored || (shown != "") != ignored {
 				t.Errorf("%s: asks: %v, ignored: %v, status: %q", s.name, asks, ignored, shown)

@@ -54,8 +54,7 @@ func TestTheReporterReportsAStallAndItsEnd(t *testing.T) {
 		beat := r.Pulse.Of("reload").Beat("files")
 		r.Pulse.Of("gossip").Beat("peers")
 		beat.Within(time.Second)
-		time.Sleep(stall.Grace + 5*time.Second)
-		synctest.Wait()
+		synctest.Sleep(stall.Grace + 5*time.Second)
 		if want := map[string]bool{"reload": true, "gossip": false}; !maps.Equal(r.Stalled(), want) {
 			t.Errorf("stalled %v, want %v", r.Stalled(), want)
 		}
@@ -67,8 +66,7 @@ func TestTheReporterReportsAStallAndItsEnd(t *testing.T) {
 			t.Errorf("log %v, want a line with all stacks", stuck)
 		}
 		beat.Rest()
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		if logs.FilterMessageSnippet("no longer stuck").Len() != 1 || len(events.Latest()) != 2 || len(r.Status()) != 0 {
 			t.Errorf("log %v, events %v, status %v", logs.All(), events.Latest(), r.Status())
 		}

@@ -135,8 +135,7 @@ func (h *host) has(client, policy string) bool {
 
 // pass lets simulated time go by, and the grants expire.
 func pass(d time.Duration) {
-	<-time.After(d + expiryTick)
-	synctest.Wait()
+	synctest.Sleep(d + expiryTick)
 }
 
 // wantStep wants exactly one step since the last call, for operators and for the webhook.

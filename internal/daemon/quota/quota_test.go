@@ -50,15 +50,10 @@ func simulate(t *testing.T, test func(a, b, c *host), others ...string) {
 				Limiters: func() map[string]*limit.Limiter { return maps.Clone(h.limiters) },
 				Exchange: h.exchange, EndWatches: h.end,
 			})
-			pass(170 * time.Millisecond)
+			synctest.Sleep(170 * time.Millisecond)
 		}
 		test(s.hosts[0], s.hosts[1], s.hosts[2])
 	})
-}
-
-func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
 }
 
 func (s *service) do(f func()) {
@@ -163,7 +158,7 @@ func TestThreeHostsAllowTheWatchesOnce(t *testing.T) {
 			if open > 210 {
 				over = time.Duration(step+1) * 100 * time.Millisecond
 			}
-			pass(100 * time.Millisecond)
+			synctest.Sleep(100 * time.Millisecond)
 		}
 		open, ended := a.watches()
 		t.Logf("over 210 watches for %v; at last %d are open, %d were ended", over, open, ended)
@@ -174,7 +169,7 @@ func TestThreeHostsAllowTheWatchesOnce(t *testing.T) {
 			t.Errorf("one more: %v", err)
 		}
 		b.do(func() { a.cut, b.cut = true, true })
-		pass(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		if c.open(limit.Watch, 200); c.limiters["alice"].Usage().Watches != 200 {
 			t.Error("the counts of lost hosts still hold")
 		}
@@ -184,14 +179,14 @@ func TestThreeHostsAllowTheWatchesOnce(t *testing.T) {
 func TestUpgradesOfOtherHostsCountUntilTheyEnd(t *testing.T) {
 	simulate(t, func(a, b, _ *host) {
 		a.open(limit.Upgrade, 7)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		if got := b.open(limit.Upgrade, 10); got != 3 {
 			t.Errorf("%d admitted beside 7, want 3", got)
 		}
 		for range 7 {
 			a.limiters["alice"].Done(limit.Upgrade)
 		}
-		pass(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		if got := b.open(limit.Upgrade, 10); got != 7 {
 			t.Errorf("%d more admitted, want 7", got)
 		}
@@ -202,10 +197,10 @@ func TestAllWatchesOfADeadHostAreResumedAtOnce(t *testing.T) {
 	for phase := time.Duration(0); phase < interval; phase += 50 * time.Millisecond {
 		simulate(t, func(a, b, _ *host) {
 			a.open(limit.Watch, 200)
-			pass(10*time.Second + phase)
+			synctest.Sleep(10*time.Second + phase)
 			a.do(func() { a.cut = true })
 			resumed := b.open(limit.Watch, 200)
-			pass(time.Minute)
+			synctest.Sleep(time.Minute)
 			if _, ended := b.watches(); resumed != 200 || ended != 0 {
 				t.Errorf("death at %v of a round: %d resumed, %d ended", phase, resumed, ended)
 			}
@@ -222,7 +217,7 @@ func TestEachHostCountsAloneWithoutGossipOrTheSetting(t *testing.T) {
 					t.Fatalf("the limits were not shared: %d requests", shared)
 				}
 				a.do(func() { lose(a); lose(b); lose(c) })
-				pass(5 * time.Second)
+				synctest.Sleep(5 * time.Second)
 				if _, alone := flood("alice", time.Minute, a, b, c); !near(alone, 3*inAMinute) || b.open(limit.Upgrade, 11) != 10 {
 					t.Errorf("%d requests, want about %d, and 10 upgrades", alone, 3*inAMinute)
 				}

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -24,8 +23,7 @@ func TestTheHistoryHasTheLastFiveMinutes(t *testing.T) {
 		}
 		count := func(more uint64) {
 			n.Add(more)
-			time.Sleep(interval)
-			synctest.Wait()
+			synctest.Sleep(interval)
 		}
 		count(1)
 		count(0)

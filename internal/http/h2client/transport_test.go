@@ -122,8 +122,7 @@ func TestConnectionsWithoutStreamsAreClosed(t *testing.T) {
 		began := time.Now()
 		for p.WritePing(false, [8]byte{}) == nil {
 			p.got("PING ack=true")
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 		}
 		if took := time.Since(began); took < idleTimeout || took > idleTimeout+silence.PingAfter {
 			t.Errorf("closed after %v", took)

@@ -17,7 +17,7 @@ import (
 func TestAConnectionWithoutARequestEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { accept(t, 100).wantEnd(errSlowHeaders, headTimeout) })
 	connected(t, func(_ *testing.T, f *fixture) {
-		pass(headTimeout / 2)
+		synctest.Sleep(headTimeout / 2)
 		_ = f.WritePing(false, [8]byte{})
 		_ = f.WriteRawFrame(http2.FrameHeaders, 0, 1, nil)
 		f.wantEnd(errSlowHeaders, headTimeout/2)
@@ -40,10 +40,10 @@ func TestAHeadThatNeverEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			connected(t, func(t *testing.T, f *fixture) {
 				f.get("/hold")
-				pass(time.Minute)
+				synctest.Sleep(time.Minute)
 				began := time.Now()
 				for err := f.WriteRawFrame(http2.FrameHeaders, 0, 3, nil); err == nil; err = f.WriteRawFrame(tc.kind, 0, 3, make([]byte, tc.size)) {
-					pass(tc.every)
+					synctest.Sleep(tc.every)
 					if n := f.head.Load(); n == 0 && len(f.served) == 0 || n > maxHead+maxFrame || time.Since(began) > headTimeout {
 						t.Fatalf("%d bytes are counted after %v", n, time.Since(began))
 					}
@@ -75,7 +75,7 @@ func TestAStrangerHasOneRequestAtATime(t *testing.T) {
 			synctest.Wait()
 			before := f.requests.Load()
 			f.get("/refuse")
-			if pass(refusalTime / 2); f.requests.Load() != before {
+			if synctest.Sleep(refusalTime / 2); f.requests.Load() != before {
 				t.Error("a second request began while the first answer was unread")
 			}
 		}, noWindow)

@@ -23,12 +23,12 @@ func TestARequestThatCrossesTheGoAwayIsAnswered(t *testing.T) {
 				held := f.get("/hold")
 				f.serves()
 				end(f)
-				pass(replyTime / 2)
+				synctest.Sleep(replyTime / 2)
 				crossing := f.Begin(":method", "POST")
 				_ = f.WritePing(true, [8]byte{})
-				pass(lateRequestWait)
+				synctest.Sleep(lateRequestWait)
 				late := f.get("/")
-				pass(time.Hour)
+				synctest.Sleep(time.Hour)
 				_ = f.WriteData(crossing, true, []byte("body"))
 				f.want(crossing, "200", "body", h2wire.Ended)
 				close(f.release)
@@ -39,7 +39,7 @@ func TestARequestThatCrossesTheGoAwayIsAnswered(t *testing.T) {
 					t.Errorf("GOAWAYs %v, and the end after %v", f.GoAways, time.Since(began))
 				}
 				for range 10 { // as a client does that is behind with its reading
-					if pass(replyTime * 2 / 5); f.WritePing(false, [8]byte{}) != nil {
+					if synctest.Sleep(replyTime * 2 / 5); f.WritePing(false, [8]byte{}) != nil {
 						t.Fatal("closed while the client was sending")
 					}
 				}
@@ -53,7 +53,7 @@ func TestASingleRequestGetsItsAnswerBeforeTheGoAway(t *testing.T) {
 	connected(t, func(t *testing.T, f *fixture) {
 		held := f.get("/hold")
 		f.server.Drain()
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		close(f.release)
 		if f.want(held, "200", "", h2wire.Ended); len(f.GoAways) > 0 {
 			t.Errorf("GOAWAYs %v", f.GoAways)
@@ -67,7 +67,7 @@ func TestADrainWaitsForTheFirstRequestButNotLong(t *testing.T) {
 		late, silent := accept(t, 100), accept(t, 100)
 		late.server.Drain()
 		silent.server.Drain()
-		pass(replyTime / 2)
+		synctest.Sleep(replyTime / 2)
 		late.Client = h2wire.New(late.wire)
 		late.serves()
 		silent.wantEnd(nil, 2*replyTime)
@@ -81,7 +81,7 @@ func TestNeitherPingsNorAnUnreadAnswerKeepAConnection(t *testing.T) {
 			if f.WritePing(false, [8]byte{}) != nil {
 				t.Fatal("closed early")
 			}
-			pass(idleTimeout / 5)
+			synctest.Sleep(idleTimeout / 5)
 		}
 		f.wantEnd(nil, headTimeout+replyTime)
 	}, noWindow)
@@ -125,7 +125,7 @@ func TestTheAnnouncementInterruptsNoFrameAndNoHead(t *testing.T) {
 
 func TestAnUnusedConnectionGetsAGoAwayBeforeItIsClosed(t *testing.T) {
 	connected(t, func(t *testing.T, f *fixture) {
-		pass(headTimeout - time.Second)
+		synctest.Sleep(headTimeout - time.Second)
 		if f.serves(); !slices.Equal(f.GoAways, []uint32{anyStream}) {
 			t.Errorf("GOAWAYs %v, want one that refuses no stream", f.GoAways)
 		}

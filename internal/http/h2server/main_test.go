@@ -179,9 +179,3 @@ func (f *fixture) wantEnd(why error, within time.Duration) {
 		f.t.Errorf("the connection is open after %v", within)
 	}
 }
-
-// pass lets simulated time go by.
-func pass(d time.Duration) {
-	<-time.After(d)
-	synctest.Wait()
-}

@@ -15,7 +15,7 @@ func TestAnAbortedAnswerIsResetAlone(t *testing.T) {
 		held := f.get("/hold")
 		f.want(f.get("/abort"), "200", "half", "INTERNAL_ERROR")
 		f.want(f.get("/hint"), "103 200", "", h2wire.Ended)
-		pass(time.Hour)
+		synctest.Sleep(time.Hour)
 		close(f.release)
 		f.want(held, "200", "", h2wire.Ended)
 		f.serves()
@@ -52,7 +52,7 @@ func TestMalformedRequestsReachNoHandler(t *testing.T) {
 func TestAWriteDeadlineResetsAStreamThatIsNotRead(t *testing.T) {
 	connected(t, func(_ *testing.T, f *fixture) {
 		f.want(f.get("/endless"), "200", "", "INTERNAL_ERROR")
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.serves()
 	}, noWindow)
 }

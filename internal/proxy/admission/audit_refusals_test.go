@@ -134,8 +134,7 @@ func TestRefusalsInALoopShareOneEventASecond(t *testing.T) {
 				l := newRefusingListener(t)
 				for range 3 {
 					l.send(150, call)
-					time.Sleep(time.Second)
-					synctest.Wait()
+					synctest.Sleep(time.Second)
 				}
 				l.want(103, 450)
 				l.send(5, call)

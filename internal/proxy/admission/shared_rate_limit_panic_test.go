@@ -17,8 +17,7 @@ func TestRefusedRequestsAreRecordedDespiteAPanic(t *testing.T) {
 		var s Surplus
 		s.add(func() audit.Event { return audit.Event{} }, func(*audit.Event) { written++ })
 		planted.Await()
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if written != 1 {
 			t.Errorf("%d events, want one", written)
 		}

@@ -21,16 +21,13 @@ func TestRequestsOverTheRateAreOneAuditEventASecond(t *testing.T) {
 		}
 		ask("/first", 1)
 		ask("/other", 999)
-		time.Sleep(surplusPeriod + time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(surplusPeriod + time.Millisecond)
 		ask("/next", 2)
 		s.Flush() // at the end of the process
 		s.Flush()
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		ask("/alone", 1)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		want := []string{"/first 1000", "/next 2", "/alone 1"}
 		if len(written) != len(want) || written[0] != want[0] || written[1] != want[1] || written[2] != want[2] {
 			t.Errorf("%q, want %q", written, want)
@@ -49,8 +46,7 @@ func TestSurplusSurvivesAPanic(t *testing.T) {
 			s.add(func() audit.Event { panic("planted") }, write)
 		}()
 		s.add(func() audit.Event { return audit.Event{} }, write)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if written != 1 {
 			t.Errorf("%d events, want one", written)
 		}

@@ -99,8 +99,7 @@ func TestCleanupRunsDespiteAPanic(t *testing.T) {
 		testGuard.GoLoopIn(t.Context(), &group, twice, follow)
 		group.Wait()
 		testGuard.GoLoop(t.Context(), twice)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		ctx, cancel := context.WithCancel(t.Context())
 		OnDoneWith(ctx, testGuard, func(do func(), of context.Context) {
 			if of.Err() == nil {
@@ -110,8 +109,7 @@ func TestCleanupRunsDespiteAPanic(t *testing.T) {
 		}, twice)
 		testGuard.OnDone(ctx, func() {}, follow)
 		cancel()
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if runs != 6 || followed != 2 || len(panics()) != 3 {
 			t.Errorf("%d runs, %d of what follows and %d panics, want 6, 2 and 3", runs, followed, len(panics()))
 		}

@@ -21,39 +21,33 @@ func watched(t *testing.T, test func(t *testing.T, m *Monitor)) {
 	})
 }
 
-// pass advances the time, and runs the checks that are due.
-func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 func TestAnOverduePartIsStuck(t *testing.T) {
 	watched(t, func(t *testing.T, m *Monitor) {
 		b := m.Of("gossip").Beat("join loop")
 		for range 100 {
 			b.Within(2 * time.Second)
-			pass(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 		}
 		if err := m.Err(); err != nil {
 			t.Errorf("it moves as it says: %v", err)
 		}
 		b.Within(2 * time.Second)
 		since := time.Now()
-		pass(2*time.Second + Grace)
+		synctest.Sleep(2*time.Second + Grace)
 		if err := m.Err(); err != nil {
 			t.Errorf("within its grace: %v", err)
 		}
-		pass(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		want := "gossip (join loop) has not moved since " + since.UTC().Format(time.RFC3339)
 		if err := m.Err(); err == nil || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}
-		pass(time.Hour)
+		synctest.Sleep(time.Hour)
 		if err := m.Err(); err == nil || err.Error() != want {
 			t.Errorf("an hour later: %v, want %s", err, want)
 		}
 		b.Within(time.Second)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		if err := m.Err(); err != nil {
 			t.Errorf("it moves again: %v", err)
 		}
@@ -67,7 +61,7 @@ func TestAnIdlePartIsNotStuck(t *testing.T) {
 		rests.Rest()
 		over.Within(time.Second)
 		over.End()
-		pass(24 * time.Hour)
+		synctest.Sleep(24 * time.Hour)
 		if err := m.Err(); err != nil {
 			t.Error(err)
 		}

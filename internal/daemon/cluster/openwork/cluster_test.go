@@ -74,8 +74,7 @@ func (*fakeCluster) pass(d time.Duration) { time.Sleep(d) }
 // want lets a second pass, and compares the calls since the last comparison.
 func (c *fakeCluster) want(calls ...string) {
 	c.t.Helper()
-	time.Sleep(time.Second)
-	synctest.Wait()
+	synctest.Sleep(time.Second)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !slices.Equal(c.calls, calls) {

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 )
 
 func TestEachSaveIsBuiltOnceAndRunsIfThatSucceeds(t *testing.T) {
@@ -50,8 +49,7 @@ func TestEachSaveIsBuiltOnceAndRunsIfThatSucceeds(t *testing.T) {
 			mu.Lock()
 			current, events, broken = next, nil, fails
 			mu.Unlock()
-			time.Sleep(10 * lookEvery)
-			synctest.Wait()
+			synctest.Sleep(10 * lookEvery)
 			mu.Lock()
 			defer mu.Unlock()
 			return events

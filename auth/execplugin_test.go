@@ -205,14 +205,13 @@ func awaitUnlocked(t *testing.T, f *fixture) {
 
 func TestPluginCertificateIsPresentedAndRotated(t *testing.T) {
 	ca := pki.NewAuthority("test CA")
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.TLS.PeerCertificates) > 0 {
 			fmt.Fprint(w, r.TLS.PeerCertificates[0].Subject.CommonName)
 		}
 	}))
 	server.TLS = serverTLS(ca)
 	server.StartTLS()
-	defer server.Close()
 
 	f := newFixture(t, clientcmdapi.NewConfig())
 	issue := func(cn string) string {

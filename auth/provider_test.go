@@ -20,10 +20,9 @@ import (
 func issuer(t *testing.T, ca *pki.Pair, refresh func() (idToken string, code int)) string {
 	t.Helper()
 	mux := http.NewServeMux()
-	server := httptest.NewUnstartedServer(mux)
+	server := httptest.NewTestServer(t, mux)
 	server.TLS = serverTLS(ca)
 	server.StartTLS()
-	t.Cleanup(server.Close)
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"token_endpoint":%q}`, server.URL+"/token")
 	})

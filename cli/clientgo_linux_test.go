@@ -35,7 +35,7 @@ type witness struct {
 
 func newWitness(t *testing.T) *witness {
 	t.Helper()
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		seen := http.Header{}
 		for name, values := range r.Header {
 			if name == "Authorization" || strings.HasPrefix(name, "Impersonate-") {
@@ -50,7 +50,6 @@ func newWitness(t *testing.T) *witness {
 	server.TLS = &tls.Config{ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12}
 	server.Config.ErrorLog = log.New(io.Discard, "", 0) // of handshakes that are meant to fail
 	server.StartTLS()
-	t.Cleanup(server.Close)
 	crt, key, err := cert.GenerateSelfSignedCertKey("ann", nil, nil)
 	old, oldKey, oldErr := cert.GenerateSelfSignedCertKeyWithOptions(cert.SelfSignedCertKeyOptions{Host: "old", MaxAge: time.Minute}) // from an hour ago
 	if err != nil || oldErr != nil {

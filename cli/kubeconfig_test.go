@@ -165,9 +165,8 @@ func TestKubeconfigsThatCannotBe(t *testing.T) {
 }
 
 func TestKubeconfigHasTheListenersAuthority(t *testing.T) {
-	server := httptest.NewUnstartedServer(nil)
+	server := httptest.NewTestServer(t, nil)
 	server.StartTLS()
-	defer server.Close()
 	// The certificate is for example.com, 127.0.0.1 and ::1.
 	self := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	leaf, _ := fakeapi.NewCA(t).ClientCertificate(t, "not self-signed")

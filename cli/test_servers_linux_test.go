@@ -52,12 +52,11 @@ func TestTwoHostsAndTwoClientsFromThePage(t *testing.T) {
 		ports = append(ports, documented, strings.TrimPrefix(port.Reserve(t), "127.0.0.1"))
 	}
 	for _, documented := range []string{":9001", ":9002", ":9003"} {
-		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.WriteString(w, "sends "+strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
 		}))
 		s.TLS = &tls.Config{Certificates: []tls.Certificate{certificate.TLS()}}
 		s.StartTLS()
-		t.Cleanup(s.Close)
 		ports = append(ports, documented, strings.TrimPrefix(s.URL, "https://127.0.0.1"))
 	}
 	blocks := pastedBlock.FindAllStringSubmatch(strings.NewReplacer(ports...).Replace(read(t, "../docs/test-servers.md")), -1)

@@ -33,7 +33,7 @@ type apiServer struct {
 
 func serve(t *testing.T, config *tls.Config, h http.HandlerFunc) *apiServer {
 	t.Helper()
-	s := &apiServer{Server: httptest.NewUnstartedServer(h)}
+	s := &apiServer{Server: httptest.NewTestServer(t, h)}
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		if state == http.StateNew {
@@ -46,7 +46,6 @@ func serve(t *testing.T, config *tls.Config, h http.HandlerFunc) *apiServer {
 		s.TLS = config
 		s.StartTLS()
 	}
-	t.Cleanup(s.Close)
 	return s
 }
 

@@ -14,10 +14,9 @@ import (
 
 func TestAPanicAtTheBeginningOfAWatchResetsOnlyItsStream(t *testing.T) {
 	s := testdaemon.NewStreams(t, 1)
-	server := httptest.NewUnstartedServer(s.Handler)
+	server := httptest.NewTestServer(t, s.Handler)
 	server.EnableHTTP2 = true
 	server.StartTLS()
-	defer server.Close()
 	watch := func() (*http.Response, error) {
 		return server.Client().Get(server.URL + testdaemon.AllPods + "?watch=true&resourceVersion=100")
 	}

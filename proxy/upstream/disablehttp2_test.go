@@ -13,10 +13,9 @@ import (
 )
 
 func TestDisableHTTP2AppliesAsInClientGo(t *testing.T) {
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen", r.Proto) }))
+	s := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen", r.Proto) }))
 	s.EnableHTTP2, s.TLS = true, &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
 	s.StartTLS()
-	defer s.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(s.Certificate())
 	for value, want := range map[string]string{"": "HTTP/2.0", "true": "HTTP/1.1"} {

@@ -21,10 +21,9 @@ var errNoFurtherConnection = errors.New("no further connection")
 
 // startHTTP2Server starts a TLS server that also speaks HTTP/1.1, and returns it with its URL and CA.
 func startHTTP2Server(t *testing.T, handler http.HandlerFunc) (*httptest.Server, *url.URL, *x509.CertPool) {
-	server := httptest.NewUnstartedServer(handler)
+	server := httptest.NewTestServer(t, handler)
 	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
 	server.StartTLS()
-	t.Cleanup(server.Close)
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
 	address, _ := url.Parse(server.URL)

@@ -19,7 +19,7 @@ import (
 // keep in memory.
 func TestAWatchThatNobodyReadsIsBounded(t *testing.T) {
 	sent := make(chan int, 1)
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor != 2 {
 			t.Errorf("the watch came over %s", r.Proto)
 		}
@@ -48,7 +48,6 @@ func TestAWatchThatNobodyReadsIsBounded(t *testing.T) {
 	}))
 	s.EnableHTTP2 = true
 	s.StartTLS()
-	defer s.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(s.Certificate())
 	at, err := url.Parse(s.URL)

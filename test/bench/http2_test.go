@@ -24,10 +24,9 @@ func TestTheHTTP2ClientChecksAnswers(t *testing.T) {
 		"wrong size": {withToken(originHandler()), true, 1, "1024 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := httptest.NewUnstartedServer(tc.handler)
+			s := httptest.NewTestServer(t, tc.handler)
 			s.EnableHTTP2 = tc.http2
 			s.StartTLS()
-			defer s.Close()
 			err := workload{path: smallPath, size: tc.size}.getOverHTTP2(s.Client(), s.URL)
 			if (err == nil) != (tc.wrong == "") || !strings.Contains(fmt.Sprint(err), tc.wrong) {
 				t.Errorf("error %v, want %q", err, tc.wrong)

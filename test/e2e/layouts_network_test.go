@@ -181,7 +181,7 @@ func (n *layoutNetwork) authenticatingProxy() *clientcmdapi.Cluster {
 		TLSClientConfig: n.TLSConfig(), ForceAttemptHTTP2: true,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: time.Second, PingTimeout: detectionTime},
 	}
-	s := httptest.NewUnstartedServer(http.StripPrefix(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewTestServer(n.t, http.StripPrefix(prefix, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer "+n.Token("admin") {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
@@ -195,6 +195,5 @@ func (n *layoutNetwork) authenticatingProxy() *clientcmdapi.Cluster {
 		NextProtos:   []string{"h2", "http/1.1"},
 	}
 	s.StartTLS()
-	n.t.Cleanup(s.Close)
 	return &clientcmdapi.Cluster{Server: s.URL + prefix, CertificateAuthorityData: n.externalCA.PEM}
 }

@@ -33,7 +33,7 @@ func lossyFront(t *testing.T, direct *relay, loses func(r *http.Request, process
 	target, err := url.Parse(direct.URL)
 	check(t, err)
 	forward := httputil.NewSingleHostReverseProxy(target)
-	lossy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	lossy := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if loses(r, func() { forward.ServeHTTP(httptest.NewRecorder(), r) }) {
 			panic(http.ErrAbortHandler)
 		}
@@ -45,7 +45,6 @@ func lossyFront(t *testing.T, direct *relay, loses func(r *http.Request, process
 	check(t, err)
 	lossy.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2", "http/1.1"}}
 	lossy.StartTLS()
-	t.Cleanup(lossy.Close)
 	return []string{"--kubeconfig=" + kubeconfigAt(t, lossy.Listener.Addr().String()), "--discover-servers=false"}
 }
 

@@ -25,10 +25,9 @@ func TestTheAdvertisedURLMustLeadToTheListenersCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own := httptest.NewUnstartedServer(http.NotFoundHandler())
+	own := httptest.NewTestServer(t, http.NotFoundHandler())
 	own.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	own.StartTLS()
-	defer own.Close()
 	d := &doctor{options: Options{Timeout: plenty}, now: time.Now}
 	d.running.Version = "v1"
 	for _, c := range []struct {

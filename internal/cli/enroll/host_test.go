@@ -44,7 +44,7 @@ type listener struct {
 func listen(t *testing.T, a *authority.Authority, name string, code int, body any) *listener {
 	t.Helper()
 	l := new(listener)
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l.requests.Add(1)
 		if sent := r.Header.Get("Authorization") == "Bearer the-token"; sent != (r.URL.Path == hosts.ClustersPath) {
 			t.Errorf("%s was asked with the token: %t", r.URL.Path, sent)
@@ -57,7 +57,6 @@ func listen(t *testing.T, a *authority.Authority, name string, code int, body an
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{must(tls.X509KeyPair(issued.Certificate, issued.Key))}}
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.StartTLS()
-	t.Cleanup(s.Close)
 	block, _ := pem.Decode(a.Pair().Certificate)
 	l.Host, l.port = &Host{must(url.Parse(s.URL)), a.Pair().Certificate}, s.Listener.Addr().(*net.TCPAddr).Port
 	l.hash = Hash(must(x509.ParseCertificate(block.Bytes)))

@@ -83,10 +83,9 @@ func (u *localUsers) install(leaf *pki.Pair, chain ...[]byte) {
 
 // useOldPortFor starts another program's TLS server, and makes it the server of the entry prod.
 func (u *localUsers) useOldPortFor(certificate tls.Certificate) {
-	s := httptest.NewUnstartedServer(nil)
+	s := httptest.NewTestServer(u, nil)
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}}
 	s.StartTLS()
-	u.Cleanup(s.Close)
 	u.k.Clusters["prod"].Server = s.URL + "/clusters/prod"
 }
 

@@ -40,9 +40,8 @@ type collector struct {
 func newCollector(t *testing.T, start func(*httptest.Server)) *collector {
 	t.Helper()
 	c := &collector{answers: make(chan int, 100)}
-	c.Server = httptest.NewUnstartedServer(c)
+	c.Server = httptest.NewTestServer(t, c)
 	start(c.Server)
-	t.Cleanup(c.Close)
 	return c
 }
 

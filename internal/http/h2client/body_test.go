@@ -90,13 +90,12 @@ func TestAStreamThatNobodyReadsStopsOnlyItself(t *testing.T) {
 }
 
 func TestLongBodiesFromNetHTTP(t *testing.T) {
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, strings.Repeat(r.URL.Path, largeWindow))
 	}))
 	s.Config.Protocols, s.Config.HTTP2 = new(http.Protocols), &http.HTTP2Config{MaxConcurrentStreams: 4}
 	s.Config.Protocols.SetUnencryptedHTTP2(true)
 	s.Start()
-	defer s.Close()
 	transport := New(func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", s.Listener.Addr().String())
 	}, silence.Impatient)

@@ -18,7 +18,7 @@ import (
 )
 
 func TestShortRequestsAtGosServer(t *testing.T) {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/broken":
 			http.NewResponseController(w).Flush()
@@ -32,7 +32,6 @@ func TestShortRequestsAtGosServer(t *testing.T) {
 	}))
 	server.EnableHTTP2 = true
 	server.StartTLS()
-	defer server.Close()
 	var dials atomic.Int32
 	tr := New(func(ctx context.Context) (net.Conn, error) {
 		dials.Add(1)
@@ -74,7 +73,7 @@ func TestShortRequestsAtGosServer(t *testing.T) {
 }
 
 func TestStreamsThatEndEarly(t *testing.T) {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/watch" {
 			http.NewResponseController(w).Flush()
 		}
@@ -82,7 +81,6 @@ func TestStreamsThatEndEarly(t *testing.T) {
 	}))
 	server.EnableHTTP2 = true
 	server.StartTLS()
-	defer server.Close()
 	address := server.Listener.Addr().String()
 	tr := New(func(ctx context.Context) (net.Conn, error) {
 		config := &tls.Config{RootCAs: server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, NextProtos: []string{"h2"}}

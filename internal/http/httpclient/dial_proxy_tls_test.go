@@ -27,11 +27,10 @@ var systemCA = sync.OnceValue(func() *pki.Pair {
 
 // dialHTTPSProxy asks a proxy with the given TLS settings for a tunnel.
 func dialHTTPSProxy(t *testing.T, proxy, kubeconfig *tls.Config) error {
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	s := httptest.NewTestServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.TLS = proxy
 	s.StartTLS()
-	defer s.Close()
 	dial, err := httpclient.ProxyDial(&url.URL{Scheme: "https", Host: s.Listener.Addr().String()}, nil, kubeconfig)
 	if err != nil {
 		t.Fatal(err)

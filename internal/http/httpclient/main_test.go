@@ -39,7 +39,7 @@ type server struct {
 
 func newServer(t testing.TB, handler http.HandlerFunc, change ...func(*httptest.Server)) *server {
 	t.Helper()
-	s := &server{Server: httptest.NewUnstartedServer(handler), closed: make(chan struct{}, 100)}
+	s := &server{Server: httptest.NewTestServer(t, handler), closed: make(chan struct{}, 100)}
 	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		if state == http.StateClosed {
 			select {
@@ -52,7 +52,6 @@ func newServer(t testing.TB, handler http.HandlerFunc, change ...func(*httptest.
 		f(s.Server)
 	}
 	s.StartTLS()
-	t.Cleanup(s.Close)
 	return s
 }
 

@@ -21,10 +21,9 @@ func TestIsClientCertificateAlert(t *testing.T) {
 		{"the version is not supported", &tls.Config{MaxVersion: tls.VersionTLS12}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			server := httptest.NewUnstartedServer(nil)
+			server := httptest.NewTestServer(t, nil)
 			server.TLS = c.server
 			server.StartTLS()
-			defer server.Close()
 			roots := x509.NewCertPool()
 			roots.AddCert(server.Certificate())
 			conn, err := tls.Dial("tcp", server.Listener.Addr().String(), &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13})

@@ -79,10 +79,9 @@ func New(t testing.TB) *Issuer {
 func Start(t testing.TB) *Issuer {
 	t.Helper()
 	i := New(t)
-	i.server = httptest.NewUnstartedServer(i)
+	i.server = httptest.NewTestServer(t, i)
 	i.server.Config.ErrorLog = log.New(io.Discard, "", 0) // of handshakes that are meant to fail
 	i.server.StartTLS()
-	t.Cleanup(i.server.Close)
 	i.URL = i.server.URL
 	return i
 }

@@ -13,12 +13,16 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/cert"
 
+	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
@@ -46,17 +50,23 @@ import (
 //
 //	revoke ci
 //	revoke staff/sso:erin=ops@example.org
+//
+// Since v0.15.0 also:
+//
+//	users reissue carol --write-kubeconfig=carol.kubeconfig
+//	hosts add bastion-2.example.org --address=127.50.0.2
 type released struct {
 	version, dir string
 	ca           string // what follows the @ in the names of its certificates
 }
 
-// install copies the directory. It changes only paths, the host's address, the API server,
+// install copies the directory. It changes only paths, the hosts' addresses, the API server,
 // the certificates' dates, and alice's Unix user, who becomes the current one.
 func (r released) install(t *testing.T, prod *fakeapi.Server) teamHost {
 	t.Helper()
-	h := teamHost{issuingHost{t, t.TempDir()}, loopbackNetwork(t) + "1"}
-	here := strings.NewReplacer("/tmp/kuberelay-"+r.version, h.dir, "127.50.0.1", h.address,
+	network := loopbackNetwork(t)
+	h := teamHost{issuingHost{t, t.TempDir()}, network + "1"}
+	here := strings.NewReplacer("/tmp/kuberelay-"+r.version, h.dir, "127.50.0.", network,
 		`unixUser: "alice"`, fmt.Sprint("uid: ", os.Getuid()), `unixUser: "bob"`, `unixUser: "no-such-user"`)
 	err := fs.WalkDir(os.DirFS(r.dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -122,6 +132,7 @@ func TestADirectoryOfAnEarlierReleaseStillWorks(t *testing.T) {
 	for version, ca := range map[string]string{
 		"v0.5.0": "0e052842", "v0.6.0": "1e87110a", "v0.7.0": "8afe5c66", "v0.8.0": "fefe5c0b", "v0.9.0": "c5a2ffbe",
 		"v0.10.0": "159df091", "v0.11.0": "3169d49f", "v0.12.0": "0b5d424b", "v0.13.0": "9c48a760", "v0.14.0": "a3ee1402",
+		"v0.15.0": "f8b37ad1",
 	} {
 		t.Run(version, released{version, "testdata/" + version, ca}.stillWorks)
 	}
@@ -156,6 +167,18 @@ func (r released) stillWorks(t *testing.T) {
 
 	// Only ports.json says that staging had 8444 and 8002.
 	h.expect(0, `8445 \(listener kubectl-next\), 8003 `, "clusters add next --grants-like=prod "+emptyCluster(t, "next"))
+}
+
+func TestTheUpdatesAndStartingClustersOfAnEarlierReleaseAreRead(t *testing.T) {
+	const dir = "testdata/v0.15.0"
+	updates, err := history.Read(dir)
+	want := history.History{{ID: "3f6eb50e7f2ccd3e29200346103f8a27", Time: time.Date(2027, 1, 8, 11, 49, 5, 0, time.UTC)}}
+	if diff := cmp.Diff(want, updates); diff != "" || err != nil {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+	if cluster, err := setup.StartCluster(dir, "carol"); cluster != "prod" || err != nil {
+		t.Errorf("carol starts in %q, want prod: %v", cluster, err)
+	}
 }
 
 // No revoked name is in the configuration, so only the records in the state file can refuse these credentials.

@@ -104,6 +104,9 @@ linters:
       - path: ^internal/net/rawio/calls_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.
+      - path: ^(internal/recording|internal/cli/sessions|test/bench)/
+        linters: [staticcheck]
+        text: SA1019.*age\.(ParseRecipients|GenerateX25519Identity) # Existing configurations have X25519 keys.
       - path: ^internal/relay/settings\.go$
         linters: [gosec]
         text: G402 # VerifyConnection checks the chain and the name, which is a URI.

@@ -92,8 +92,8 @@ func (c Config) Validate() error {
 	return errors.Join(append(errs, err)...)
 }
 
-// parseRecipients parses age public keys. Its errors quote no key, because a secret key may have been
-// pasted by mistake.
+// parseRecipients parses age public keys, X25519 or post-quantum. Its errors quote no key, because a secret
+// key may have been pasted by mistake.
 func parseRecipients(keys []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for i, key := range keys {

@@ -52,6 +52,25 @@ func TestAnEncryptedRecordingIsOnDiskWithinASecond(t *testing.T) {
 	})
 }
 
+func TestRecordingsAreEncryptedToEitherKindOfKey(t *testing.T) {
+	classic := keyOfVersion1(t).(*age.X25519Identity)
+	postQuantum, err := age.GenerateHybridIdentity()
+	must(t, err)
+	for recipient, key := range map[string]age.Identity{
+		classic.Recipient().String(): classic, postQuantum.Recipient().String(): postQuantum,
+	} {
+		config := Config{Recipients: []string{recipient}}
+		must(t, config.Validate())
+		c := newRig(t, config).open(v5)
+		c.send(stdout, "top secret")
+		c.send(status, exit3)
+		c.Close(Outcome{})
+		plain, err := decrypted(c.content(), key)
+		must(t, err)
+		equal(t, eventsOf(t, plain), []string{"o top secret", "m exit status 3"})
+	}
+}
+
 func TestOutputAwaitingEncryptionIsKeptWhenALimitEndsTheSession(t *testing.T) {
 	key := keyOfVersion1(t).(*age.X25519Identity)
 	for name, config := range map[string]Config{"maxSessionBytes": {MaxSessionBytes: minLimitBytes}, "maxTotalBytes": {MaxTotalBytes: minLimitBytes}} {

@@ -58,16 +58,29 @@ func TestIdentityFiles(t *testing.T) {
 	}
 }
 
-func TestEncryptedRecordings(t *testing.T) {
-	key := newKey(t)
-	var file string
+// encryptedTo returns a recording of two lines of output.
+func encryptedTo(recipient age.Recipient) (file string) {
 	for _, part := range []string{header, `[0,"o","one\n"]` + "\n", `[1,"o","two\n"]` + "\n"} {
 		var message bytes.Buffer
-		w, _ := age.Encrypt(&message, key.Recipient())
+		w, _ := age.Encrypt(&message, recipient)
 		io.WriteString(w, part)
 		w.Close()
 		file += base64.StdEncoding.EncodeToString(message.Bytes()) + "\n"
 	}
+	return file
+}
+
+func TestEncryptedRecordings(t *testing.T) {
+	key := newKey(t)
+	postQuantum, err := age.GenerateHybridIdentity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	both, err := ReadIdentities([]string{fileWith(t, key.String()+"\n"+postQuantum.String()+"\n")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := encryptedTo(key.Recipient())
 	torn, broken := file[:len(file)-9], iotest.ErrReader(errors.New("broke off"))
 	for _, tc := range []struct {
 		name string
@@ -76,6 +89,8 @@ func TestEncryptedRecordings(t *testing.T) {
 		want string
 	}{
 		{"the second key", strings.NewReader(file), []age.Identity{newKey(t), key}, "one\ntwo\n[] <nil>"},
+		{"an X25519 key", strings.NewReader(file), both, "one\ntwo\n[] <nil>"},
+		{"a post-quantum key", strings.NewReader(encryptedTo(postQuantum.Recipient())), both, "one\ntwo\n[] <nil>"},
 		{"a plain file", strings.NewReader(header), []age.Identity{key}, "[] <nil>"},
 		{"a torn line", strings.NewReader(torn), []age.Identity{key}, "one\n[" + incompleteNote + "] <nil>"},
 		{"a transfer that breaks off", io.MultiReader(strings.NewReader(torn), broken), []age.Identity{key}, "one\n[] broke off"},

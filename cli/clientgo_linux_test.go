@@ -263,6 +263,7 @@ func TestAPluginCanUseTheTerminal(t *testing.T) {
 
 func TestKubercSaysWhichPluginsMayRun(t *testing.T) {
 	const head = "apiVersion: kubectl.config.k8s.io/v1beta1\nkind: Preference\ncredentialPluginPolicy: "
+	v1 := strings.Replace(head, "v1beta1", "v1", 1)
 	w := newWitness(t)
 	path := w.kubeconfig("", "exec: {PLUGIN, args: [token]}")
 	for name, c := range map[string]struct {
@@ -275,6 +276,9 @@ func TestKubercSaysWhichPluginsMayRun(t *testing.T) {
 		"this one may":                {head + "Allowlist\ncredentialPluginAllowlist: [{command: DIR/plugin}]", "", "", true},
 		"by the older field":          {head + "Allowlist\ncredentialPluginAllowlist: [{name: DIR/plugin}]", "", "", true},
 		"a misspelt list":             {head + "Allowlist\ncredentialPluginAllow: [{command: DIR/plugin}]", "", "", false},
+		"none may in v1":              {v1 + "DenyAll", "", "", false},
+		"a named file of v1":          {v1 + "Allowlist\ncredentialPluginAllowlist: [{command: DIR/plugin}]", "DIR/.kube/kuberc", "", true},
+		"v1 lacks the older field":    {v1 + "Allowlist\ncredentialPluginAllowlist: [{name: DIR/plugin}]", "", "", false},
 		"turned off":                  {head + "DenyAll", "", "off", true},
 		"the flag goes first":         {head + "DenyAll", "DIR/empty", "DIR/.kube/kuberc", true},
 		"a named file that is absent": {"", "", "DIR/missing", false},
@@ -288,6 +292,7 @@ func TestKubercSaysWhichPluginsMayRun(t *testing.T) {
 			write(t, filepath.Join(w.dir, ".kube", "kuberc"), w.replacer.Replace(c.text))
 			got := seenOfKuberelay(t, func(cmd *exec.Cmd) {
 				cmd.Env = append(cmd.Env, "HOME="+w.dir, "KUBERC="+w.replacer.Replace(c.variable))
+				cmd.Env = append(cmd.Env, "KUBECTL_KUBERC=false") // has no effect, as in kubectl 1.38
 			}, "--kubeconfig="+path, "--kuberc="+w.replacer.Replace(c.flag))
 			if (got != refused) != c.runs {
 				t.Errorf("%s, want that the plugin runs: %t", got, c.runs)

@@ -9,12 +9,18 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 )
+
+const kubercV1 = "kubectl.config.k8s.io/v1"
+
+// kubercVersions are the versions that kubectl reads.
+var kubercVersions = []string{kubercV1, "kubectl.config.k8s.io/v1beta1", "kubectl.config.k8s.io/v1alpha1"}
 
 // preference is the part of a kuberc file (KEP-3104) that says which exec plugins may run.
 // kubectl's own reader needs k8s.io/cli-runtime.
@@ -24,7 +30,7 @@ type preference struct {
 	Policy     api.PolicyType `json:"credentialPluginPolicy"`
 	Allowlist  []struct {
 		Command string `json:"command"`
-		Name    string `json:"name"` // the older name of Command
+		Name    string `json:"name"` // the name of Command before v1
 	} `json:"credentialPluginAllowlist"`
 
 	// These fields are decoded only to check their type: kubectl skips a document in which they are malformed.
@@ -37,8 +43,7 @@ type preference struct {
 // explicitly.
 func pluginPolicy(path string) (api.PluginPolicy, error) {
 	variable := os.Getenv("KUBERC")
-	turnedOff := path == "" && variable == "off"
-	if turnedOff || os.Getenv("KUBECTL_KUBERC") == "false" {
+	if path == "" && variable == "off" {
 		return api.PluginPolicy{}, nil
 	}
 	named := cmp.Or(path, variable)
@@ -48,7 +53,10 @@ func pluginPolicy(path string) (api.PluginPolicy, error) {
 	}
 	policy := api.PluginPolicy{PolicyType: p.Policy}
 	for _, entry := range p.Allowlist {
-		policy.Allowlist = append(policy.Allowlist, api.AllowlistEntry{Command: cmp.Or(entry.Command, entry.Name)})
+		if p.APIVersion != kubercV1 {
+			entry.Command = cmp.Or(entry.Command, entry.Name)
+		}
+		policy.Allowlist = append(policy.Allowlist, api.AllowlistEntry{Command: entry.Command})
 	}
 	return policy, nil
 }
@@ -71,10 +79,10 @@ func readPreference(path string) (preference, error) {
 		}
 		var p preference
 		err = yaml.Unmarshal(document, &p)
-		switch known := p.APIVersion == "kubectl.config.k8s.io/v1beta1" || p.APIVersion == "kubectl.config.k8s.io/v1alpha1"; {
+		switch {
 		case err != nil:
 			invalid = fmt.Errorf("%s: %w", path, err)
-		case p.Kind == "Preference" && known:
+		case p.Kind == "Preference" && slices.Contains(kubercVersions, p.APIVersion):
 			return p, nil
 		case p.Kind != "":
 			invalid = fmt.Errorf("%s has no Preference of kubectl.config.k8s.io", path)

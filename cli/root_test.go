@@ -164,7 +164,7 @@ var kubectlProxyFlags = map[string][2]string{
 	"keepalive":          {"", "0s"},
 	"port":               {"p", "8001"},
 	"reject-methods":     {"", "^$"},
-	"reject-paths":       {"", "^/api/.*/pods/.*/exec,^/api/.*/pods/.*/attach"},
+	"reject-paths":       {"", "^/api/.*/pods/.*/exec,^/api/.*/pods/.*/attach,^/api/.*/nodes/.*/proxy/run"},
 	"unix-socket":        {"u", ""},
 	"www":                {"w", ""},
 	"www-prefix":         {"P", "/static/"},

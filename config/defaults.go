@@ -108,11 +108,18 @@ func (c *Configuration) complete() {
 	}
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
-		if l.Mode == Shared && reflect.DeepEqual(l.Filter, filter.DefaultConfig()) {
+		if l.Mode == Shared && isDefaultFilter(l.Filter) {
 			l.Filter = filter.Config{}
 		}
 		if _, unix := unixSocket(l.Address); unix && l.SocketMode == 0 {
 			l.SocketMode = DefaultSocketMode
 		}
 	}
+}
+
+// isDefaultFilter reports whether a filter has only defaults. A file may spell out those of any release.
+func isDefaultFilter(f filter.Config) bool {
+	released := filter.DefaultConfig()
+	released.RejectPaths = []string{`^/api/.*/pods/.*/exec`, `^/api/.*/pods/.*/attach`} // up to v0.15.0
+	return reflect.DeepEqual(f, filter.DefaultConfig()) || reflect.DeepEqual(f, released)
 }

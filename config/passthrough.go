@@ -37,7 +37,7 @@ func (l *Listener) validatePassthrough(field string, p *problems) {
 		{"hosts", l.Hosts != nil},
 		{"http2", !l.HTTP2},
 		{"maxHeaderBytes", l.MaxHeaderBytes != DefaultMaxHeaderBytes && l.MaxHeaderBytes != maxMaxHeaderBytes},
-		{"filter", !reflect.DeepEqual(l.Filter, filter.Config{}) && !reflect.DeepEqual(l.Filter, filter.DefaultConfig())},
+		{"filter", !reflect.DeepEqual(l.Filter, filter.Config{}) && !isDefaultFilter(l.Filter)},
 		{"apiPrefix", l.APIPrefix != DefaultAPIPrefix},
 		{"staticDir", l.StaticDir != ""},
 		{"staticPrefix", l.StaticPrefix != DefaultStaticPrefix},

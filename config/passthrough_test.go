@@ -1,9 +1,12 @@
 package config
 
 import (
+	"fmt"
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
 func TestFieldsOfPassingListeners(t *testing.T) {
@@ -31,6 +34,24 @@ listeners:
 		_, err := Parse([]byte(head+fields+"}\n"), "c.yaml")
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), "c.yaml:5: listeners[0]."+want) {
 			t.Errorf("%s: got %v, want %q", fields, err, want)
+		}
+	}
+}
+
+func TestAListenerWithoutAFilterMaySpellOutItsDefaults(t *testing.T) {
+	const file = `apiVersion: kuberelay/v1alpha1
+kind: Configuration
+clusters: [{name: prod, kubeconfig: {path: /etc/kuberelay/prod}}]
+listeners:
+- {name: l, cluster: prod, address: "127.0.0.1:6443", mode: %s, filter: {rejectPaths: [%s]}}
+`
+	const released = "^/api/.*/pods/.*/exec, ^/api/.*/pods/.*/attach"
+	for _, mode := range []string{"connect", "shared, identify: [uid]"} {
+		for paths, isDefault := range map[string]bool{filter.DefaultRejectPaths: true, released: true, "^/api/.*/pods/.*/exec": false} {
+			_, err := Parse(fmt.Appendf(nil, file, mode, paths), "c.yaml")
+			if refused := strings.Contains(fmt.Sprint(err), "listeners[0].filter"); refused == isDefault {
+				t.Errorf("mode %s with %s: %v", mode, paths, err)
+			}
 		}
 	}
 }

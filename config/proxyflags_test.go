@@ -49,7 +49,7 @@ func TestNoFlagsAreKubectlProxy(t *testing.T) {
 			Filter: filter.Config{
 				AcceptHosts:   []string{`^localhost$`, `^127\.0\.0\.1$`, `^\[::1\]$`},
 				AcceptPaths:   []string{`^.*`},
-				RejectPaths:   []string{`^/api/.*/pods/.*/exec`, `^/api/.*/pods/.*/attach`},
+				RejectPaths:   []string{`^/api/.*/pods/.*/exec`, `^/api/.*/pods/.*/attach`, `^/api/.*/nodes/.*/proxy/run`},
 				RejectMethods: []string{`^$`},
 			},
 			HTTP2: true, MaxHeaderBytes: 1 << 20, // as kubectl proxy

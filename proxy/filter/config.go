@@ -7,7 +7,7 @@ import "strings"
 const (
 	DefaultAcceptHosts   = `^localhost$,^127\.0\.0\.1$,^\[::1\]$`
 	DefaultAcceptPaths   = `^.*`
-	DefaultRejectPaths   = `^/api/.*/pods/.*/exec,^/api/.*/pods/.*/attach`
+	DefaultRejectPaths   = `^/api/.*/pods/.*/exec,^/api/.*/pods/.*/attach,^/api/.*/nodes/.*/proxy/run`
 	DefaultRejectMethods = `^$`
 )
 

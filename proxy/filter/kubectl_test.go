@@ -90,6 +90,7 @@ func TestAnswersAreKubectlsToTheByte(t *testing.T) {
 		request("GET", "/api/v1/pods", "localhost:8001"),
 		request("GET", "/api/v1/pods", "evil.com"),
 		request("POST", "/api/v1/namespaces/d/pods/p/exec", "127.0.0.1"),
+		request("POST", "/api/v1/nodes/n/proxy/run/d/p/c", "127.0.0.1"),
 	} {
 		got, want := answer(ours, r), answer(theirs, r)
 		if got.Code != want.Code {

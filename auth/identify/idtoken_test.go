@@ -160,7 +160,9 @@ func TestSignaturesOfPublicKeysAreAccepted(t *testing.T) {
 	s := newIssuerServer(t, newClock())
 	others := s.publish(t)
 	d := s.directory(t, s.newIssuers(t))
-	for _, algorithm := range algorithms() {
+	for _, algorithm := range []jose.SignatureAlgorithm{
+		"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", "ML-DSA-44", "ML-DSA-65", "ML-DSA-87",
+	} {
 		var token string
 		if key, ok := others[string(algorithm)]; ok {
 			token = sign(t, algorithm, string(algorithm), key, s.claims(nil))

@@ -117,7 +117,7 @@ func (i *Issuer) verify(ctx context.Context, token string, keys *keySet) (*idTok
 	case signature.refusal != nil:
 		return nil, i.withLogLine(signature.refusal)
 	case signature.payload == nil:
-		return nil, i.withLogLine(refuse(ReasonInvalidToken, "the ID token is malformed, or is not signed with RSA, ECDSA or Ed25519; check that it is whole, and which algorithm the issuer uses"))
+		return nil, i.withLogLine(refuse(ReasonInvalidToken, "the ID token is malformed, or is not signed with RSA, ECDSA, Ed25519 or ML-DSA; check that it is whole, and which algorithm the issuer uses"))
 	case err != nil:
 		return nil, i.withLogLine(malformed(printableText(err.Error(), 200)))
 	}

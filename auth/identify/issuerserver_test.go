@@ -6,6 +6,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
+	"crypto/mldsa"
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/json"
@@ -115,6 +116,13 @@ func (s *issuerServer) publish(t testing.TB) map[string]crypto.Signer {
 		t.Fatal(err)
 	}
 	signers["EdDSA"] = key
+	for id, parameters := range map[string]mldsa.Parameters{
+		"ML-DSA-44": mldsa.MLDSA44(), "ML-DSA-65": mldsa.MLDSA65(), "ML-DSA-87": mldsa.MLDSA87(),
+	} {
+		if signers[id], err = mldsa.GenerateKey(parameters); err != nil {
+			t.Fatal(err)
+		}
+	}
 	s.set(func() {
 		for id, key := range signers {
 			s.keys = append(s.keys, jose.JSONWebKey{Key: key.Public(), KeyID: id, Algorithm: id})

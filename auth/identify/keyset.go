@@ -3,6 +3,7 @@ package identify
 import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/mldsa"
 	"crypto/rsa"
 	"encoding/json"
 	"errors"
@@ -26,7 +27,7 @@ const (
 func algorithms() []jose.SignatureAlgorithm {
 	return []jose.SignatureAlgorithm{
 		jose.RS256, jose.RS384, jose.RS512, jose.ES256, jose.ES384, jose.ES512,
-		jose.PS256, jose.PS384, jose.PS512, jose.EdDSA,
+		jose.PS256, jose.PS384, jose.PS512, jose.EdDSA, jose.MLDSA44, jose.MLDSA65, jose.MLDSA87,
 	}
 }
 
@@ -88,7 +89,7 @@ func parseKeys(document []byte) (*keySet, error) {
 		}
 	}
 	if len(k.keys) == 0 {
-		return nil, errors.New("none of the keys can verify an ID token (RSA of 2048 bits, EC, or Ed25519; use sig)")
+		return nil, errors.New("none of the keys can verify an ID token (RSA of 2048 bits, EC, Ed25519 or ML-DSA; use sig)")
 	}
 	return k, nil
 }
@@ -101,7 +102,7 @@ func isVerifier(key *jose.JSONWebKey) bool {
 	switch public := key.Key.(type) {
 	case *rsa.PublicKey:
 		return public.N.BitLen() >= minRSABits
-	case *ecdsa.PublicKey, ed25519.PublicKey:
+	case *ecdsa.PublicKey, ed25519.PublicKey, *mldsa.PublicKey:
 		return true
 	}
 	return false

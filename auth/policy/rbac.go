@@ -14,7 +14,7 @@ var (
 // scale. The list is needed because RBAC cannot express pods/*.
 var subresources = map[string][]string{
 	"pods": {
-		"attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize", "status",
+		"attach", "binding", "dynamic", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize", "status",
 	},
 	"services":                   {"proxy", "status"},
 	"nodes":                      {"proxy", "status"},

@@ -35,7 +35,7 @@ func TestSharedRulesReviewIsCutDownToThePolicy(t *testing.T) {
 		want                       string // status
 	}{
 		"a namespace of his": {testdaemon.BobToken, "application/json", inJSON, admin,
-			`{"resourceRules":[{"verbs":["get","list","watch"],"apiGroups":[""],"resources":["pods","pods/binding","pods/eviction","pods/log","pods/resize","pods/status"]},` + own + `],"nonResourceRules":[` + version + `],"incomplete":false}`},
+			`{"resourceRules":[{"verbs":["get","list","watch"],"apiGroups":[""],"resources":["pods","pods/binding","pods/dynamic","pods/eviction","pods/log","pods/resize","pods/status"]},` + own + `],"nonResourceRules":[` + version + `],"incomplete":false}`},
 		"in protobuf, another namespace": {testdaemon.BobToken, "application/vnd.kubernetes.protobuf", "k8s\x00\x12\x0a\x12\x08\x0a\x06team-b", admin,
 			`{"resourceRules":[` + own + `],"nonResourceRules":[` + version + `],"incomplete":false}`},
 		"one who may do everything": {testdaemon.AliceToken, "application/json", inJSON, `{"resourceRules":[{"verbs":["get"],"apiGroups":[""],"resources":["pods"]}],"incomplete":true,"evaluationError":"webhook"}`,

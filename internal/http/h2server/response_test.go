@@ -1,6 +1,7 @@
 package h2server
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,12 @@ func TestEqualLengthsCountAsOne(t *testing.T) {
 	connected(t, func(_ *testing.T, f *fixture) {
 		id := f.Ask(":path", "/describe", "content-length", "0", "content-length", "0")
 		f.want(id, "200", "secure map[Content-Length:[0]] true", h2wire.Ended)
+	})
+}
+
+func TestARequestMayImpersonateAThousandGroups(t *testing.T) {
+	connected(t, func(_ *testing.T, f *fixture) {
+		f.want(f.Ask(slices.Repeat([]string{"impersonate-group", "staff"}, 1000)...), "200", "", h2wire.Ended)
 	})
 }
 

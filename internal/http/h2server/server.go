@@ -16,6 +16,7 @@ import (
 // The limits of a connection.
 const (
 	maxStreams   = 250
+	maxFields    = 16384     // of a request, as in kube-apiserver: each impersonated group is a field
 	maxFrame     = 16 << 10  // the least that RFC 9113 allows
 	streamWindow = 256 << 10 // unread bytes of one request body
 	connWindow   = 1 << 20   // the same for all bodies together
@@ -84,13 +85,14 @@ func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 	frameGuard.Go(c.writeQueued, func() { c.abort(nil) })
 	// One server for each connection, as only a whole server can be shut down.
 	httpServer := &http.Server{
-		Handler:           c,
-		BaseContext:       func(net.Listener) context.Context { return c.ctx },
-		Protocols:         new(http.Protocols),
-		MaxHeaderBytes:    s.options.MaxHeaderBytes,
-		ReadHeaderTimeout: -1,          // see conn.headerTimer
-		WriteTimeout:      refusalTime, // for the refusals of net/http itself
-		ErrorLog:          discardLog,
+		Handler:             c,
+		BaseContext:         func(net.Listener) context.Context { return c.ctx },
+		Protocols:           new(http.Protocols),
+		MaxHeaderBytes:      s.options.MaxHeaderBytes,
+		MaxHeaderValueCount: maxFields,
+		ReadHeaderTimeout:   -1,          // see conn.headerTimer
+		WriteTimeout:        refusalTime, // for the refusals of net/http itself
+		ErrorLog:            discardLog,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrame,
 			MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: connWindow,

@@ -178,6 +178,7 @@ func addFields(k *api.Config) {
 	for name, c := range k.Clusters {
 		if name != "dev" { // clusters add creates it
 			c.DisableCompression = true
+			c.MinConnectionPoolSize = 4
 			c.Extensions["note"] = note
 		}
 	}

@@ -23,6 +23,7 @@ func updatedKubeconfig(path string, generated []byte) []byte {
 	for name, server := range fresh.Clusters {
 		if old := k.Clusters[name]; old != nil {
 			server.DisableCompression = old.DisableCompression
+			server.MinConnectionPoolSize = old.MinConnectionPoolSize
 			server.Extensions = old.Extensions
 			if server.Server != old.Server {
 				delete(server.Extensions, hosts.Extension) // further addresses of the earlier server

@@ -38,12 +38,10 @@ func newControlled(t *testing.T, change func(*ControlOptions)) *controlled {
 	core, log := observer.New(zapcore.InfoLevel)
 	c := &controlled{socket: filepath.Join(t.TempDir(), "s"), done: make(chan string, 10), log: log}
 	o := ControlOptions{
-		Options: Options{
-			Status:   func() Status { return Status{Version: "v1.2.3"} },
-			Ready:    func() error { return nil },
-			Registry: filled().Registry(),
-			Log:      zap.New(core),
-		},
+		Status:   func() Status { return Status{Version: "v1.2.3"} },
+		Ready:    func() error { return nil },
+		Registry: filled().Registry(),
+		Log:      zap.New(core),
 		Operations: Operations{
 			Reload: func(context.Context, bool) ([]string, error) {
 				c.done <- "reload"
@@ -68,7 +66,7 @@ func newControlled(t *testing.T, change func(*ControlOptions)) *controlled {
 			},
 			RemoveHost: func(_ context.Context, host string, on bool) (HostRemoval, error) {
 				c.done <- fmt.Sprintf("remove %s %v", host, on)
-				return HostRemoval{RemovedHost: RemovedHost{Name: host}, Running: on}, nil
+				return HostRemoval{Name: host, Running: on}, nil
 			},
 			DrainHost: func(_ context.Context, on bool) (HostDrain, error) {
 				c.done <- fmt.Sprint("drain host ", on)
@@ -340,7 +338,7 @@ func FuzzOperation(f *testing.F) {
 	}
 	var revoked string
 	o := ControlOptions{
-		Options: Options{Status: func() Status { return Status{} }, Ready: func() error { return nil }, Registry: NewMetrics(Build{}).Registry()},
+		Status: func() Status { return Status{} }, Ready: func() error { return nil }, Registry: NewMetrics(Build{}).Registry(),
 		Operations: Operations{Revoke: func(client string, until time.Time, reason string) (int, error) {
 			revoked = client
 			if client == "" || len(reason) > message.MaxReason || !until.IsZero() && !until.After(noon) {

@@ -18,10 +18,8 @@ func TestAnOperationThatHangsIsAnswered(t *testing.T) {
 				free := make(chan struct{})
 				defer close(free)
 				control, err := NewControl(ControlOptions{
-					Options: Options{
-						Status: func() Status { return Status{} }, Ready: func() error { return nil }, Registry: NewMetrics(Build{}).Registry(),
-						Moving: func() error { return errors.New("decisions has not moved since noon") },
-					},
+					Status: func() Status { return Status{} }, Ready: func() error { return nil }, Registry: NewMetrics(Build{}).Registry(),
+					Moving: func() error { return errors.New("decisions has not moved since noon") },
 					Operations: Operations{
 						Reload:   func(context.Context, bool) ([]string, error) { <-free; return nil, nil },
 						Drain:    func(string, string, bool) (DrainEffect, error) { <-free; return DrainEffect{}, nil },

@@ -151,7 +151,7 @@ func TestReadersOfRecordingsMayBeSlowButNotMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		content := strings.Repeat("x", 1<<17)
 		control, err := NewControl(ControlOptions{
-			Options: Options{Status: func() Status { return Status{} }, Ready: func() error { return nil }, Registry: filled().Registry()},
+			Status: func() Status { return Status{} }, Ready: func() error { return nil }, Registry: filled().Registry(),
 			Operations: Operations{Sessions: func(ctx context.Context, r SessionRequest) (SessionAnswer, error) {
 				answer := answerOf(content)
 				switch r.Action {

@@ -69,7 +69,7 @@ func TestLine(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			want := auditv1.Event{TypeMeta: metav1.TypeMeta{Kind: "Event", APIVersion: "audit.k8s.io/v1"}, Level: auditv1.LevelMetadata}
+			want := auditv1.Event{Kind: "Event", APIVersion: "audit.k8s.io/v1", Level: auditv1.LevelMetadata}
 			tc.want(&want)
 			if diff := cmp.Diff(want, decode(t, encoded(tc.event))); diff != "" {
 				t.Errorf("(-want +got)\n%s", diff)

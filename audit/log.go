@@ -101,7 +101,7 @@ func Open(cfg Config, o Options) (*Log, error) {
 		refuseWrites: cfg.OnFailure != OnFailureIgnore,
 		refuseReads:  cfg.OnFailure == OnFailureBlockAll,
 		options:      o,
-		buffers:      sync.Pool{New: func() any { return &queued{line: line{b: make([]byte, 0, 2<<10), host: o.Host}} }},
+		buffers:      sync.Pool{New: func() any { return &queued{b: make([]byte, 0, 2<<10), host: o.Host} }},
 		file:         f,
 		beat:         o.Pulse.Beat(""),
 	}, nil

@@ -33,7 +33,7 @@ type credentialFixture struct {
 
 func newCredentialFixture(t *testing.T) *credentialFixture {
 	t.Helper()
-	f := &credentialFixture{fixture: fixture{t: t, dir: t.TempDir()}}
+	f := &credentialFixture{t: t, dir: t.TempDir()}
 	f.path = filepath.Join(f.dir, "config")
 	return f
 }

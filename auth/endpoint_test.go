@@ -46,7 +46,7 @@ func TestEndpointURL(t *testing.T) {
 			t.Errorf("%q: URL = %s, want %s", host, got, want)
 		}
 	}
-	k, err := open(t, &rest.Config{Host: "a.example:6443", TLSClientConfig: rest.TLSClientConfig{Insecure: true}})
+	k, err := open(t, &rest.Config{Host: "a.example:6443", Insecure: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,9 +90,8 @@ func TestEndpointTLS(t *testing.T) {
 		}
 		return path
 	}
-	k, err := open(t, &rest.Config{Host: "https://127.0.0.1", TLSClientConfig: rest.TLSClientConfig{
-		CAFile: file("ca", ca.PEM), CertFile: file("cert", certPEM), KeyFile: file("key", keyPEM), ServerName: "api.internal",
-	}})
+	k, err := open(t, &rest.Config{Host: "https://127.0.0.1",
+		CAFile: file("ca", ca.PEM), CertFile: file("cert", certPEM), KeyFile: file("key", keyPEM), ServerName: "api.internal"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +104,7 @@ func TestEndpointTLS(t *testing.T) {
 		t.Errorf("client certificate = %v, %v", shown, err)
 	}
 
-	insecure, err := open(t, &rest.Config{Host: "https://127.0.0.1", TLSClientConfig: rest.TLSClientConfig{Insecure: true}})
+	insecure, err := open(t, &rest.Config{Host: "https://127.0.0.1", Insecure: true})
 	if err != nil || !insecure.Endpoint().TLS.InsecureSkipVerify {
 		t.Errorf("insecure-skip-tls-verify is not honoured (%v)", err)
 	}

@@ -29,8 +29,8 @@ import (
 func answer(t *testing.T, status *clientauthenticationv1.ExecCredentialStatus) string {
 	t.Helper()
 	raw, err := json.Marshal(clientauthenticationv1.ExecCredential{
-		TypeMeta: metav1.TypeMeta{APIVersion: "client.authentication.k8s.io/v1", Kind: "ExecCredential"},
-		Status:   status,
+		APIVersion: "client.authentication.k8s.io/v1", Kind: "ExecCredential",
+		Status: status,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ func TestOriginIsThatOfTheCluster(t *testing.T) {
 	ca, other := pki.NewAuthority("test CA").PEM, pki.NewAuthority("test CA").PEM
 	origin := func(change func(*rest.Config)) string {
 		t.Helper()
-		c := &rest.Config{Host: "https://10.0.0.1:6443", TLSClientConfig: rest.TLSClientConfig{CAData: ca}, BearerToken: "a"}
+		c := &rest.Config{Host: "https://10.0.0.1:6443", CAData: ca, BearerToken: "a"}
 		if change != nil {
 			change(c)
 		}

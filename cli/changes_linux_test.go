@@ -74,7 +74,7 @@ func (h teamHost) awaitStatus(pattern string, want bool) {
 }
 
 func (h teamHost) serves(token string) bool {
-	client, err := rest.HTTPClientFor(&rest.Config{BearerToken: token, TLSClientConfig: rest.TLSClientConfig{CAFile: h.path("authority.crt")}})
+	client, err := rest.HTTPClientFor(&rest.Config{BearerToken: token, CAFile: h.path("authority.crt")})
 	if err != nil {
 		h.t.Fatal(err)
 	}

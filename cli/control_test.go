@@ -25,10 +25,8 @@ func newOperated(t *testing.T, status admin.Status, err error, edits ...func(*ad
 	t.Helper()
 	o := &operated{socket: filepath.Join(t.TempDir(), "admin.sock"), done: make(chan string, 10)}
 	options := admin.ControlOptions{
-		Options: admin.Options{
-			Status: func() admin.Status { return status }, Ready: func() error { return nil },
-			Registry: admin.NewMetrics(admin.Build{}).Registry(),
-		},
+		Status: func() admin.Status { return status }, Ready: func() error { return nil },
+		Registry: admin.NewMetrics(admin.Build{}).Registry(),
 		Operations: admin.Operations{
 			Reload: func(context.Context, bool) ([]string, error) {
 				o.done <- "reload"

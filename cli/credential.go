@@ -108,13 +108,13 @@ func (c credential) execCredential(version string) any {
 	at := metav1.NewTime(c.expires.Add(-expiryLeeway))
 	if version == clientauthenticationbeta.SchemeGroupVersion.String() {
 		return &clientauthenticationbeta.ExecCredential{
-			TypeMeta: metav1.TypeMeta{APIVersion: version, Kind: "ExecCredential"},
-			Status:   &clientauthenticationbeta.ExecCredentialStatus{Token: c.token, ExpirationTimestamp: &at},
+			APIVersion: version, Kind: "ExecCredential",
+			Status: &clientauthenticationbeta.ExecCredentialStatus{Token: c.token, ExpirationTimestamp: &at},
 		}
 	}
 	return &clientauthentication.ExecCredential{
-		TypeMeta: metav1.TypeMeta{APIVersion: version, Kind: "ExecCredential"},
-		Status:   &clientauthentication.ExecCredentialStatus{Token: c.token, ExpirationTimestamp: &at},
+		APIVersion: version, Kind: "ExecCredential",
+		Status: &clientauthentication.ExecCredentialStatus{Token: c.token, ExpirationTimestamp: &at},
 	}
 }
 

@@ -29,7 +29,7 @@ const (
 
 func newSessionsList(s streams) *cobra.Command {
 	var a archive
-	filter := sessionFilter{SessionRequest: admin.SessionRequest{Action: "list"}}
+	filter := sessionFilter{Action: "list"}
 	cmd := &cobra.Command{
 		Use:   "list [--since=TIME] [--running] [-o json]",
 		Short: "List running and recorded exec sessions",

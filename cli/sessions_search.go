@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/sessions"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -21,7 +20,7 @@ import (
 func newSessionsSearch(s streams) *cobra.Command {
 	var r castReader
 	var ignoreCase bool
-	filter := sessionFilter{SessionRequest: admin.SessionRequest{Action: "search"}}
+	filter := sessionFilter{Action: "search"}
 	cmd := &cobra.Command{
 		Use:   "search TEXT [--since=TIME] [--ignore-case] [-o json]",
 		Short: "Search recordings for text",

@@ -34,7 +34,7 @@ func withSecondCluster(s *fakeapi.Server) func(*config.Configuration) {
 		second := cfg.Clusters[0]
 		second.Name = "second"
 		second.Connection.Load = func() (*rest.Config, error) {
-			return &rest.Config{Host: s.URL, BearerToken: testdaemon.Token, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}}, nil
+			return &rest.Config{Host: s.URL, BearerToken: testdaemon.Token, CAData: s.CAPEM}, nil
 		}
 		cfg.Clusters = append(cfg.Clusters, second)
 	}

@@ -87,7 +87,7 @@ func TestNothingIsDiscoveredWithoutVerification(t *testing.T) {
 	r := testdaemon.Start(t, []*fakeapi.Server{named}, func(cfg *config.Configuration) {
 		cfg.Clusters[0].Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: 50 * time.Millisecond}
 		cfg.Clusters[0].Connection.Load = func() (*rest.Config, error) {
-			return &rest.Config{Host: named.URL, BearerToken: testdaemon.Token, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
+			return &rest.Config{Host: named.URL, BearerToken: testdaemon.Token, Insecure: true}, nil
 		}
 	})
 	r.Await("word of discovery in the log", func() bool {

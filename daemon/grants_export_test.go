@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
@@ -15,7 +14,7 @@ import (
 // ApproveAs approves a request as an operator whom the system does not have: tests run as one
 // user.
 func (d *Daemon) ApproveAs(request, operator string) error {
-	_, err := d.decisions.grants.ApproveAs(context.Background(), request, grant.Approver{Operator: identify.Operator{Name: operator}})
+	_, err := d.decisions.grants.ApproveAs(context.Background(), request, grant.Approver{Name: operator})
 	return err
 }
 

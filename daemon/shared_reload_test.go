@@ -20,7 +20,7 @@ import (
 func pointAt(c *config.Cluster, s *fakeapi.Server) {
 	c.Kubeconfig.Path = "/another"
 	c.Connection.Load = func() (*rest.Config, error) {
-		return &rest.Config{Host: s.URL, BearerToken: testdaemon.Token, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}}, nil
+		return &rest.Config{Host: s.URL, BearerToken: testdaemon.Token, CAData: s.CAPEM}, nil
 	}
 }
 

@@ -59,7 +59,7 @@ func New(c Config, o Options) (*Mesh, error) {
 	m.decisions = &decisions{known: m.known, outbox: m.outbox, hooks: m.hooks, receipts: map[replica.Target]*receipts{}}
 	m.endpoint = &endpoint{options: o, metrics: m.metrics, label: c.label(), allowed: allowed, keys: keys, known: m.known}
 	m.endpoint.delegate = &delegate{
-		inbox:     inbox{known: m.known, outbox: m.outbox, hooks: m.hooks, metrics: m.metrics},
+		known: m.known, outbox: m.outbox, hooks: m.hooks, metrics: m.metrics,
 		decisions: m.decisions, allowed: allowed, profile: o.Profile, log: o.Log,
 	}
 	m.expected = &expectedPeers{known: m.known, allowed: allowed, search: join.New(join.Options{

@@ -26,10 +26,9 @@ import (
 func traced(method, path string) *admission.Request {
 	r := httptest.NewRequest(method, "/", nil)
 	r.URL.Path = path
-	return &admission.Request{Request: forward.Request{
+	return &admission.Request{
 		HTTP: r, Start: time.Now(), AuditID: "00000000-0000-0000-0000-000000000000",
-		Cluster: &forward.Cluster{Name: "test", Groups: apigroups.New()}, Target: target.Parse(method, path, ""),
-	}}
+		Cluster: &forward.Cluster{Name: "test", Groups: apigroups.New()}, Target: target.Parse(method, path, "")}
 }
 
 // observing returns the observer of a listener.

@@ -28,7 +28,7 @@ func TestStreamsOfOtherHostsCountUntilUnshare(t *testing.T) {
 			t.Errorf("%s: %v", want.Limit, err)
 		}
 	}
-	want := Report{Usage: Usage{InFlight: 1, Watches: 1}, Requests: 1, Refused: true, Limits: limits}
+	want := Report{InFlight: 1, Watches: 1, Requests: 1, Refused: true, Limits: limits}
 	if got := l.Report(); got != want {
 		t.Errorf("first report %+v, want %+v", got, want)
 	}

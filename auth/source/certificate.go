@@ -29,7 +29,7 @@ func ClientCertificate(certFile, keyFile string) (*User, error) {
 	if err := errors.Join(fileperm.ReadablePublic(certFile), fileperm.ReadableSecret(keyFile)); err != nil {
 		return nil, err
 	}
-	pair, err := ReadCertificate(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CertFile: certFile, KeyFile: keyFile}})
+	pair, err := ReadCertificate(&rest.Config{CertFile: certFile, KeyFile: keyFile})
 	if err != nil {
 		return nil, err
 	}

@@ -141,11 +141,11 @@ func TestFilesOfADaemon(t *testing.T) {
 		ErrKeyPair.Error():                 func() error { _, err := ClientCertificate(certFile, otherKey); return err },
 		ErrEmptyFile.Error():               func() error { _, err := ClientCertificate(certFile, file(t, "")); return err },
 		"client key: ": func() error {
-			_, err := ReadCertificate(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CertFile: certFile, KeyFile: "/missing"}})
+			_, err := ReadCertificate(&rest.Config{CertFile: certFile, KeyFile: "/missing"})
 			return err
 		},
 		"client certificate: ": func() error {
-			_, err := ReadCertificate(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CertFile: "/missing", KeyFile: keyFile}})
+			_, err := ReadCertificate(&rest.Config{CertFile: "/missing", KeyFile: keyFile})
 			return err
 		},
 	} {

@@ -29,7 +29,7 @@ type Tracker func(cluster any) Flight
 // In tracks connections in a registry.
 func In[C any](r *flight.Registry[C]) Tracker {
 	return func(cluster any) Flight {
-		f := &flight.Flight[C]{Request: flight.Request[C]{Kind: "connection", Cluster: cluster}}
+		f := &flight.Flight[C]{Kind: "connection", Cluster: cluster}
 		r.Add(f)
 		return f
 	}

@@ -72,10 +72,8 @@ func (r *rig) request(w wire, edit ...func(*Request)) (*connection, error) {
 	r.begun++
 	c := &connection{t: r.t, wire: w}
 	request := Request{
-		Session: Session{
-			ID: fmt.Sprintf("id-%03d", r.begun), Client: "dev", Person: "ann", Cluster: "prod", Namespace: "shop", Pod: "web-0",
-			Subresource: "exec", Command: []string{"sh"}, TTY: true, Recorded: true,
-		},
+		ID: fmt.Sprintf("id-%03d", r.begun), Client: "dev", Person: "ann", Cluster: "prod", Namespace: "shop", Pod: "web-0",
+		Subresource: "exec", Command: []string{"sh"}, TTY: true, Recorded: true,
 		WebSocket: w.webSocket(), HTTP: &http.Request{Header: w.header()},
 	}
 	c.ctx, request.End = context.WithCancelCause(context.Background())

@@ -32,8 +32,8 @@ func (t *Tap) Join(from io.Reader, to io.Writer) (io.Reader, io.Writer) {
 	client, server := t.protocol.readers()
 	t.up = fromClient{direction{shell: t.shell, side: "client", frames: client}, from}
 	t.down = toClient{
-		direction: direction{shell: t.shell, side: "API server", frames: server, notice: t.shell.notice},
-		client:    to,
+		shell: t.shell, side: "API server", frames: server, notice: t.shell.notice,
+		client: to,
 	}
 	return &t.up, &t.down
 }

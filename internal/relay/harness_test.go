@@ -127,7 +127,7 @@ func (h *host) knows(peers ...Peer) {
 	defer h.mu.Unlock()
 	h.peers = nil
 	for _, p := range peers {
-		h.peers = append(h.peers, gossip.Peer{Name: p.Name, Particulars: gossip.Particulars{RelayAddress: p.Address}})
+		h.peers = append(h.peers, gossip.Peer{Name: p.Name, RelayAddress: p.Address})
 	}
 	close(h.changed)
 	h.changed = make(chan struct{})

@@ -147,10 +147,10 @@ func TestMethods(t *testing.T) {
 			t.Errorf("%s: %s %v", method, got.Status, got.Header)
 		}
 		want := metav1.Status{
-			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
-			Status:   "Failure",
-			Message:  "static files can be read with GET and HEAD, not with " + method,
-			Reason:   "MethodNotAllowed",
+			Kind: "Status", APIVersion: "v1",
+			Status:  "Failure",
+			Message: "static files can be read with GET and HEAD, not with " + method,
+			Reason:  "MethodNotAllowed",
 			Details: &metav1.StatusDetails{Causes: []metav1.StatusCause{
 				{Type: "StaticFilesReadOnly", Message: "the path is below the static prefix of this listener"},
 			}},

@@ -33,7 +33,7 @@ func errorEvent(f format, status *metav1.Status) []byte {
 		frame, _ := json.Marshal(event)
 		return append(frame, '\n')
 	}
-	object := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: status.APIVersion, Kind: status.Kind}}
+	object := runtime.Unknown{APIVersion: status.APIVersion, Kind: status.Kind}
 	object.Raw, _ = status.Marshal()
 	raw, _ := object.Marshal()
 	event.Object.Raw = append([]byte(unknownMagic), raw...)

@@ -53,7 +53,7 @@ func (f Framing) ErrorEvent(code int, reason metav1.StatusReason, message string
 		return nil
 	}
 	return errorEvent(f.format, &metav1.Status{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"},
-		Status:   metav1.StatusFailure, Reason: reason, Code: int32(code), Message: ownPrefix + message,
+		APIVersion: "v1", Kind: "Status",
+		Status: metav1.StatusFailure, Reason: reason, Code: int32(code), Message: ownPrefix + message,
 	})
 }

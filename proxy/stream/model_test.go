@@ -41,8 +41,8 @@ var encoders = map[string]encoder{
 
 func typed(c change) *metav1.PartialObjectMetadata {
 	object := &metav1.PartialObjectMetadata{
-		TypeMeta:   metav1.TypeMeta{Kind: "ConfigMap", APIVersion: "v1"},
-		ObjectMeta: metav1.ObjectMeta{ResourceVersion: strconv.Itoa(c.version)},
+		Kind: "ConfigMap", APIVersion: "v1",
+		ResourceVersion: strconv.Itoa(c.version),
 	}
 	if c.kind != "BOOKMARK" {
 		object.Name, object.Namespace, object.UID = c.name, "default", types.UID(c.name)
@@ -105,9 +105,9 @@ func tableJSON(t testing.TB, c change, columns bool) []byte {
 		return typedJSON(t, c, false)
 	}
 	table := metav1.Table{
-		TypeMeta: metav1.TypeMeta{Kind: "Table", APIVersion: "meta.k8s.io/v1"},
-		ListMeta: metav1.ListMeta{ResourceVersion: strconv.Itoa(c.version)},
-		Rows:     []metav1.TableRow{{Cells: []any{c.name, `"columnDefinitions":null`, strings.Repeat("x", c.size)}}},
+		Kind: "Table", APIVersion: "meta.k8s.io/v1",
+		ResourceVersion: strconv.Itoa(c.version),
+		Rows:            []metav1.TableRow{{Cells: []any{c.name, `"columnDefinitions":null`, strings.Repeat("x", c.size)}}},
 	}
 	if columns {
 		table.ColumnDefinitions = []metav1.TableColumnDefinition{{Name: "Name", Type: "string", Description: `,"rows":[`}}
@@ -119,7 +119,7 @@ func typedProtobuf(t testing.TB, c change, _ bool) []byte {
 	t.Helper()
 	var object runtime.Object = typed(c)
 	if c.kind == "ERROR" {
-		object = &metav1.Status{TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Code: 410}
+		object = &metav1.Status{Kind: "Status", APIVersion: "v1", Code: 410}
 	}
 	var raw, event bytes.Buffer
 	if err := protobuf.NewSerializer(nil, nil).Encode(object, &raw); err != nil {

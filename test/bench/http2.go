@@ -97,8 +97,8 @@ func runBare(ctx context.Context, args []string) error {
 func clientGo(address, certFile, bearer string, w workload) (exchange func() error, _ error) {
 	c, err := rest.HTTPClientFor(&rest.Config{
 		BearerToken: bearer, UserAgent: agent,
-		TLSClientConfig: rest.TLSClientConfig{CAFile: certFile, ServerName: originName},
-		Dial:            new(net.Dialer).DialContext, // with a dialer of its own, it shares no connection
+		CAFile: certFile, ServerName: originName,
+		Dial: new(net.Dialer).DialContext, // with a dialer of its own, it shares no connection
 	})
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ func noisy(t *testing.T, random *rand.Rand, noise float64, patience time.Duratio
 			return []float64{120 * math.Exp(noise*random.NormFloat64())}, nil
 		},
 	}
-	measured, err := p.run(t.Context(), environment{config: config{rounds: 5, patience: patience}, origin: &origins{addrs: []string{"origin"}}})
+	measured, err := p.run(t.Context(), environment{rounds: 5, patience: patience, origin: &origins{addrs: []string{"origin"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

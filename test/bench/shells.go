@@ -121,7 +121,7 @@ func measureShells(ctx context.Context, env environment, p *proxy) ([]float64, e
 	if err != nil {
 		return nil, err
 	}
-	config := &rest.Config{Host: "https://" + p.addr, TLSClientConfig: rest.TLSClientConfig{CAData: env.origin.ca}}
+	config := &rest.Config{Host: "https://" + p.addr, CAData: env.origin.ca}
 	shells, opening := make([]*shell, shellsAtOnce), make(chan struct{}, opensAtOnce)
 	if err := inEach(shells, func(i int, _ *shell) (err error) {
 		opening <- struct{}{}

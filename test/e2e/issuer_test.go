@@ -43,9 +43,8 @@ type account struct {
 }
 
 // bob is the person of the tests that need one. His subject is not his name.
-var bob = &account{User: storage.User{
-	ID: "bob-at-issuer", Username: "bob", Password: "correct horse", Email: "bob@example.org", EmailVerified: true,
-}}
+var bob = &account{
+	ID: "bob-at-issuer", Username: "bob", Password: "correct horse", Email: "bob@example.org", EmailVerified: true}
 
 func startProvider(t *testing.T, people ...*account) *provider {
 	t.Helper()

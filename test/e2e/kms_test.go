@@ -136,7 +136,7 @@ func newSecretClient(t *testing.T, l *lab.Lab, url string) secretClient {
 func (c secretClient) create(name string) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	secret := &corev1.Secret{Name: name}
 	_, err := c.core.Secrets("default").Create(ctx, secret, metav1.CreateOptions{})
 	return err
 }

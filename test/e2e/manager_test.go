@@ -51,7 +51,7 @@ func TestManagerKeepsItsLease(t *testing.T) {
 	t.Run("serve", func(t *testing.T) {
 		bob := people(t, "bob")[0]
 		r := startServe(t, setup{clients: []string{bob.client("all")}}).byToken(bob)
-		manage(t, r, &rest.Config{Host: r.URL, QPS: -1, BearerToken: bob.token, TLSClientConfig: rest.TLSClientConfig{CAFile: cluster.CAFile()}})
+		manage(t, r, &rest.Config{Host: r.URL, QPS: -1, BearerToken: bob.token, CAFile: cluster.CAFile()})
 	})
 }
 

@@ -81,7 +81,7 @@ func (n *ownNetwork) serveDNS(conn net.PacketConn) {
 			continue
 		}
 		q := query.Questions[0]
-		answer := dnsmessage.Message{Header: dnsmessage.Header{ID: query.ID, Response: true, Authoritative: true}, Questions: query.Questions}
+		answer := dnsmessage.Message{ID: query.ID, Response: true, Authoritative: true, Questions: query.Questions}
 		if addresses, known := n.names.Load(q.Name.String()); !known {
 			answer.RCode = dnsmessage.RCodeNameError
 		} else if q.Type == dnsmessage.TypeA {

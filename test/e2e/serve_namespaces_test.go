@@ -141,11 +141,9 @@ func informOnNamespaces(ctx context.Context, t *testing.T, url, token string) (w
 	scheme := runtime.NewScheme()
 	check(t, corev1.AddToScheme(scheme))
 	api, err := rest.RESTClientFor(&rest.Config{
-		Host: url, APIPath: "/api", BearerToken: token, TLSClientConfig: rest.TLSClientConfig{CAFile: cluster.CAFile()},
-		ContentConfig: rest.ContentConfig{
-			GroupVersion: &corev1.SchemeGroupVersion, ContentType: runtime.ContentTypeProtobuf,
-			NegotiatedSerializer: serializer.NewCodecFactory(scheme).WithoutConversion(),
-		},
+		Host: url, APIPath: "/api", BearerToken: token, CAFile: cluster.CAFile(),
+		GroupVersion: &corev1.SchemeGroupVersion, ContentType: runtime.ContentTypeProtobuf,
+		NegotiatedSerializer: serializer.NewCodecFactory(scheme).WithoutConversion(),
 	})
 	check(t, err)
 	informer := cache.NewSharedInformer(cache.NewListWatchFromClient(api, "namespaces", metav1.NamespaceAll, fields.Everything()), &corev1.Namespace{}, 0)

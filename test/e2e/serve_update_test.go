@@ -29,14 +29,14 @@ func TestServeUpdatesAndDoesNotCreate(t *testing.T) {
 	const path = "/api/v1/namespaces/updates/limitranges"
 	check(t, cluster.Create(ctx, path, object{"metadata": object{"name": "old"}}))
 	core, err := coreclient.NewForConfig(&rest.Config{
-		Host: s.team, BearerToken: bob.token, TLSClientConfig: rest.TLSClientConfig{CAFile: cluster.CAFile()},
-		ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeProtobuf},
+		Host: s.team, BearerToken: bob.token, CAFile: cluster.CAFile(),
+		ContentType: runtime.ContentTypeProtobuf,
 	})
 	check(t, err)
 	ranges, text := core.LimitRanges("updates"), strings.Repeat("<ü>", 20_000)
 	for how, write := range map[string]func(name string) (*corev1.LimitRange, error){
 		"put": func(name string) (*corev1.LimitRange, error) {
-			return ranges.Update(ctx, &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"put": text}}}, metav1.UpdateOptions{})
+			return ranges.Update(ctx, &corev1.LimitRange{Name: name, Annotations: map[string]string{"put": text}}, metav1.UpdateOptions{})
 		},
 		"apply": func(name string) (*corev1.LimitRange, error) {
 			body := "apiVersion: v1\nkind: LimitRange\nmetadata:\n  name: " + name + "\n  annotations: {apply: " + text + "}\n"

@@ -142,7 +142,7 @@ func (s *shell) search(text string) (lines []string) {
 	check(s.t, err)
 	search.Found = func(m sessions.Match) error { lines = append(lines, m.Line); return nil }
 	search.Problem = func(_, why string) { s.t.Error(why) }
-	bundle := recording.NewBundle([]recording.Stored{{Session: recording.Session{ID: "1"}, Directory: s.home}}, nil)
+	bundle := recording.NewBundle([]recording.Stored{{ID: "1", Directory: s.home}}, nil)
 	defer bundle.Close()
 	_, err = search.Run(bundle)
 	check(s.t, err)

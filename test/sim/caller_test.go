@@ -61,7 +61,7 @@ func (s *site) kubeconfig() *rest.Config {
 		egress = &url.URL{Scheme: "http", Host: egressAddress}
 	}
 	c := &rest.Config{
-		Host: "https://" + serverName, BearerToken: probeToken, TLSClientConfig: rest.TLSClientConfig{CAData: authority().pem},
+		Host: "https://" + serverName, BearerToken: probeToken, CAData: authority().pem,
 		Proxy: http.ProxyURL(egress),
 	}
 	if s.plugin != nil {

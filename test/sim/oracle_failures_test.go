@@ -203,7 +203,7 @@ func (c caller) callWithRetries() outageResult {
 	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
 	client, err := rest.UnversionedRESTClientForConfigAndClient(&rest.Config{
-		Host: c.base, QPS: -1, ContentConfig: rest.ContentConfig{NegotiatedSerializer: serializer.NewCodecFactory(scheme).WithoutConversion()},
+		Host: c.base, QPS: -1, NegotiatedSerializer: serializer.NewCodecFactory(scheme).WithoutConversion(),
 	}, &http.Client{Transport: c.transport})
 	if err != nil {
 		panic(err)

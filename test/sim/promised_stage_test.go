@@ -74,11 +74,10 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 		t.Cleanup(watchdog.stop) // synctest.Test does not return after a failure
 		synctest.Test(t, func(t *testing.T) {
 			watchdog.followClock()
-			w := &world{began: time.Now(), dir: dir, log: logger(t), scenario: scenario{
+			w := &world{began: time.Now(), dir: dir, log: logger(t),
 				Seed: uint64(moment), Servers: p.servers, Relays: p.hosts, Relaying: p.relaying,
 				Attempts: config.DefaultCluster(cluster, config.Connection{}).Balancer.Retry.MaxAttempts,
-				Clients:  []role{{Proxy: p.proxy, Until: span(p.expires)}},
-			}}
+				Clients:  []role{{Proxy: p.proxy, Until: span(p.expires)}}}
 			w.Clients = append(w.Clients, make([]role, p.moreClients)...)
 			w.net = newNetwork(w)
 			w.net.punctual = true
@@ -139,7 +138,7 @@ func (s *stage) open(p stagePlan) {
 // proxyConfiguration is that of `kuberelay proxy` at the first host, or at all API servers.
 func (s *stage) proxyConfiguration() (*config.Configuration, error) {
 	flags := config.DefaultProxyFlags()
-	to := rest.Config{Host: s.servers[0].url(), BearerToken: probeToken, TLSClientConfig: rest.TLSClientConfig{CAData: authority().pem}}
+	to := rest.Config{Host: s.servers[0].url(), BearerToken: probeToken, CAData: authority().pem}
 	if len(s.relays) > 0 {
 		to.Host, to.BearerToken = s.relays[0].advertiseURL(), tokenOf(clientName(0))
 	}

@@ -113,7 +113,7 @@ func (r *relay) reinstall() {
 	p.ofOtherCluster = true
 	cfg := r.configuration()
 	cfg.Clusters = []config.Cluster{config.DefaultCluster(cluster, withoutEgressProxy(config.Connection{Load: func() (*rest.Config, error) {
-		return &rest.Config{Host: "https://" + otherAddress + ":6443", BearerToken: probeToken, TLSClientConfig: rest.TLSClientConfig{CAData: otherAuthority().pem}}, nil
+		return &rest.Config{Host: "https://" + otherAddress + ":6443", BearerToken: probeToken, CAData: otherAuthority().pem}, nil
 	}}))}
 	var none config.Configuration
 	cfg.Listeners, cfg.Gossip, cfg.StateFile = cfg.Listeners[1:], none.Gossip, r.path(r.name()+"-successor.json")

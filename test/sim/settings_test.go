@@ -55,7 +55,7 @@ func (r *relay) configuration() *config.Configuration {
 		return r.proxyConfiguration()
 	}
 	c := config.DefaultCluster(cluster, withoutEgressProxy(config.Connection{Load: func() (*rest.Config, error) {
-		return &rest.Config{Host: r.servers[0].url(), BearerToken: probeToken, TLSClientConfig: rest.TLSClientConfig{CAData: authority().pem}}, nil
+		return &rest.Config{Host: r.servers[0].url(), BearerToken: probeToken, CAData: authority().pem}, nil
 	}}))
 	if r.Single {
 		c = r.commandCluster()

@@ -66,7 +66,7 @@ func visit(t *testing.T, p *plan, logger *zap.Logger, do func(s *site)) (finding
 		}
 	}()
 	synctest.Test(t, func(*testing.T) {
-		w := &world{scenario: scenario{Seed: p.seed}, began: time.Now()}
+		w := &world{Seed: p.seed, began: time.Now()}
 		if p.secondToken != "" {
 			w.dir = newDirectory(t)
 		}

@@ -53,8 +53,8 @@ func (p *program) noteCallback(i *ssa.MakeInterface) {
 		return
 	}
 	methods := named.Underlying().(*types.Interface)
-	for n := range methods.NumMethods() {
-		m := methods.Method(n)
+	for m := range methods.Methods() {
+		m := m
 		selection := p.ssa.MethodSets.MethodSet(i.X.Type()).Lookup(m.Pkg(), m.Name())
 		if selection == nil {
 			continue

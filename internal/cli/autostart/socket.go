@@ -109,8 +109,8 @@ func (o *owner) refuse(c net.Conn, why string) {
 func (o *owner) respond(c net.Conn, code int, reason metav1.StatusReason, text string) {
 	refusalGuard.Go(func() {
 		body, _ := json.Marshal(metav1.Status{
-			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
-			Status:   metav1.StatusFailure, Reason: reason, Code: int32(code),
+			Kind: "Status", APIVersion: "v1",
+			Status: metav1.StatusFailure, Reason: reason, Code: int32(code),
 			Message: text,
 		})
 		warning := http.Header{}

@@ -30,7 +30,7 @@ func TestCertificatesAreReportedThirtyDaysAhead(t *testing.T) {
 	certFile := write(t, filepath.Join(dir, "relay.crt"), string(ca.Issue("relay", pki.Until(end)).PEM))
 	cfg := &config.Configuration{
 		Clusters: []config.Cluster{config.DefaultCluster("prod", config.Connection{Load: func() (*rest.Config, error) {
-			return &rest.Config{TLSClientConfig: rest.TLSClientConfig{CAFile: caFile}}, nil
+			return &rest.Config{CAFile: caFile}, nil
 		}})},
 		Clients: []config.Client{{Match: []identify.Match{{OIDC: &identify.OIDCMatch{Issuer: "https://login.example.org", CAFile: caFile}}}}},
 	}

@@ -135,7 +135,7 @@ func (d *doctor) verify(s *clusterState, servers []*server) (found []Finding) {
 	}
 	tracker.SetAddresses(addresses, now)
 	check := func(target *server) error {
-		probe := verify.Probe{Result: health.Result{Kind: health.Unreachable}, Regular: true, ListedHost: s.viaHosts, LastResort: true}
+		probe := verify.Probe{Kind: health.Unreachable, Regular: true, ListedHost: s.viaHosts, LastResort: true}
 		if target.health != nil {
 			probe.Result = *target.health
 		}

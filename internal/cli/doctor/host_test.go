@@ -168,9 +168,8 @@ func TestRevocationLists(t *testing.T) {
 // run starts an admin server that returns a status.
 func (f *folder) run(status admin.Status) {
 	f.t.Helper()
-	control, err := admin.NewControl(admin.ControlOptions{Options: admin.Options{
-		Status: func() admin.Status { return status }, Ready: func() error { return nil }, Registry: admin.NewMetrics(admin.Build{}).Registry(),
-	}})
+	control, err := admin.NewControl(admin.ControlOptions{
+		Status: func() admin.Status { return status }, Ready: func() error { return nil }, Registry: admin.NewMetrics(admin.Build{}).Registry()})
 	if err != nil {
 		f.t.Fatal(err)
 	}

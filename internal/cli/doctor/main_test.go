@@ -29,7 +29,7 @@ const plenty = time.Minute
 // served is a cluster named prod, as of a command line.
 func served(s *fakeapi.Server, change func(*rest.Config)) config.Cluster {
 	c := config.DefaultCluster("prod", config.Connection{Load: func() (*rest.Config, error) {
-		r := &rest.Config{Host: s.URL, BearerToken: canary, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}}
+		r := &rest.Config{Host: s.URL, BearerToken: canary, CAData: s.CAPEM}
 		if change != nil {
 			change(r)
 		}

@@ -13,10 +13,10 @@ func TestAddingAUserWarnsOnlyAboutThatUsersAccount(t *testing.T) {
 		{Name: "a", Match: []identify.Match{{UnixUser: "no-such-user"}}},
 		{Name: "b", Match: []identify.Match{{UnixUser: "no-such-user-2"}}},
 	}}
-	a := addition{configEdit: &configEdit{old: cfg}}
-	a.Configuration = cfg
-	a.Name = "no-such-user"
-	a.Unix = true
+	a := addition{configEdit: &configEdit{old: cfg},
+		Configuration: cfg,
+		Name:          "no-such-user",
+		Unix:          true}
 	if err := a.checkAccount(); err != nil {
 		t.Fatal(err)
 	}

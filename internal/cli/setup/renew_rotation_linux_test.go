@@ -152,7 +152,7 @@ func TestAKilledRenewalCanBeRepeated(t *testing.T) {
 	bundle, dir := newBundle(t, first.Config, "bastion-2"), filepath.Dir(second.Config)
 	for renamed := 0; ; renamed++ {
 		before := filesIn(t, dir)
-		r := &renewal{RenewOptions: RenewOptions{Config: second.Config, Bundle: bytes.NewReader(bundle)}, dir: dir}
+		r := &renewal{Config: second.Config, Bundle: bytes.NewReader(bundle), dir: dir}
 		r.text, r.cfg, _ = readConfiguration(second.Config)
 		if err := r.fromBundle(t.Context()); err != nil {
 			t.Fatal(err)

@@ -29,7 +29,7 @@ func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 		all := servers(t, 2)
 		n := &network{t: t, servers: map[string]*fakeapi.Server{"192.0.2.1": all[0], "192.0.2.2": all[1]}}
 		c := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: "https://localhost", TLSClientConfig: rest.TLSClientConfig{CAData: all[0].CAPEM}}, nil
+			return &rest.Config{Host: "https://localhost", CAData: all[0].CAPEM}, nil
 		}, frequentProbes, func(o *Options) {
 			o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 				if address == "localhost:443" {

@@ -31,7 +31,7 @@ func newEditable(t *testing.T, pinned bool) *editable {
 	for _, s := range c.servers {
 		s.SetEndpoints(c.servers[1].Addr, c.servers[2].Addr)
 	}
-	c.content.Store(&rest.Config{Host: c.servers[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: c.servers[0].CAPEM}})
+	c.content.Store(&rest.Config{Host: c.servers[0].URL, CAData: c.servers[0].CAPEM})
 	c.cluster = buildWithServers(t, c.servers[:1], discovers, func(o *Options) {
 		o.Directory = dir
 		o.Personal = pinned

@@ -133,7 +133,7 @@ func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
 	testnet.Test(t, func(t *testing.T) {
 		all := servers(t, 1)
 		c := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
+			return &rest.Config{Host: all[0].URL, Insecure: true}, nil
 		})
 		if err := c.discovery.Lookup(t.Context()); err == nil || c.discovery.Result() != endpoints.Insecure {
 			t.Errorf("error %v", err)

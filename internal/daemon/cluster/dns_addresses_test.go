@@ -69,7 +69,7 @@ func runWithDNS(t *testing.T, edit ...func(*rest.Config)) (*cluster, *network) {
 		},
 	}
 	c := build(t, func() (*rest.Config, error) {
-		r := &rest.Config{Host: "https://localhost", TLSClientConfig: rest.TLSClientConfig{CAData: all[0].CAPEM}}
+		r := &rest.Config{Host: "https://localhost", CAData: all[0].CAPEM}
 		for _, e := range edit {
 			e(r)
 		}
@@ -238,7 +238,7 @@ func TestNamesAreLookedUpAgainWhenAServerFails(t *testing.T) {
 		all := servers(t, 1)
 		n := &network{t: t, listed: []string{"192.0.2.8", "192.0.2.9"}, servers: map[string]*fakeapi.Server{"192.0.2.1": all[0]}}
 		c := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: "https://localhost", TLSClientConfig: rest.TLSClientConfig{CAData: all[0].CAPEM}}, nil
+			return &rest.Config{Host: "https://localhost", CAData: all[0].CAPEM}, nil
 		}, func(o *Options) { o.Dial, o.Lookup = n.dial, n.lookup })
 		c.Start(t.Context())
 		c.awaitState("192.0.2.8:443", "DOWN")

@@ -50,7 +50,7 @@ func TestADrainMayComeDuringTheStart(t *testing.T) {
 	testnet.Test(t, func(t *testing.T) {
 		api := servers(t, 1)[0]
 		c := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: api.URL, TLSClientConfig: rest.TLSClientConfig{CAData: api.CAPEM}}, nil
+			return &rest.Config{Host: api.URL, CAData: api.CAPEM}, nil
 		})
 		var drain sync.WaitGroup
 		drain.Go(func() { c.SetDrained([]string{api.Addr}) })

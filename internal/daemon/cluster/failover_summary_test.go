@@ -50,7 +50,7 @@ func TestTheLogWarnsOfAnEgressProxyThatRefusesTheDiscoveredServers(t *testing.T)
 			s.SetEndpoints("127.0.0.1:1", "127.0.0.1:2")
 			proxy := fakeapi.NewEgressProxy(t, scheme)
 			c := build(t, func() (*rest.Config, error) {
-				return &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}, Proxy: proxy.Except(s.Addr)}, nil
+				return &rest.Config{Host: s.URL, CAData: s.CAPEM, Proxy: proxy.Except(s.Addr)}, nil
 			}, discovers, frequentProbes)
 			c.Start(t.Context())
 			c.await("the warning", func() bool {

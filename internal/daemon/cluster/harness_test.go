@@ -154,7 +154,7 @@ func run(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *clust
 func buildWithServers(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *cluster {
 	t.Helper()
 	load := func() (*rest.Config, error) {
-		return &rest.Config{Host: servers[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: servers[0].CAPEM}}, nil
+		return &rest.Config{Host: servers[0].URL, CAData: servers[0].CAPEM}, nil
 	}
 	return build(t, load, append([]func(*Options){func(o *Options) {
 		for _, s := range servers[1:] {

@@ -16,7 +16,7 @@ func withAddresses(t *testing.T, addresses map[string][]discovery.Address, edit 
 	t.Helper()
 	ca := fakeapi.NewCA(t)
 	c := build(t, func() (*rest.Config, error) {
-		return &rest.Config{Host: "https://localhost:1", TLSClientConfig: rest.TLSClientConfig{CAData: ca.PEM}}, nil
+		return &rest.Config{Host: "https://localhost:1", CAData: ca.PEM}, nil
 	}, discovering, edit)
 	if err := c.names.Adopt(addresses); err != nil {
 		t.Fatal(err)

@@ -112,7 +112,7 @@ func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
 			"one with another cluster's server": {fakeapi.NewCA(t).PEM, config.DiscoverEndpoints, 1},
 		} {
 			load := func() (*rest.Config, error) {
-				return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: next.ca}}, nil
+				return &rest.Config{Host: all[0].URL, CAData: next.ca}, nil
 			}
 			c := build(t, load, withCache, func(o *Options) { o.Config.Discovery.Mode = next.mode })
 			if ids := c.IDs(); len(ids) != next.want {

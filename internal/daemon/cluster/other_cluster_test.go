@@ -119,7 +119,7 @@ func TestANamesLastAddressIsSkippedIfItBelongsToAnotherCluster(t *testing.T) {
 		const name = "localhost:443"
 		var unresolved atomic.Bool
 		c := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: "https://" + name, TLSClientConfig: rest.TLSClientConfig{CAData: all[0].CAPEM}}, nil
+			return &rest.Config{Host: "https://" + name, CAData: all[0].CAPEM}, nil
 		}, func(o *Options) {
 			o.Config.Servers = []string{all[1].URL}
 			o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {

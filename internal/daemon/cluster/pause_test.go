@@ -128,7 +128,7 @@ func outcomesOfAPause(t *testing.T, length time.Duration, unreachable bool) map[
 	})
 	const id = "api.test:443"
 	c := build(t, func() (*rest.Config, error) {
-		return &rest.Config{Host: "https://" + id, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
+		return &rest.Config{Host: "https://" + id, Insecure: true}, nil
 	}, func(o *Options) { o.Dial = s.dial })
 	c.Start(t.Context())
 	c.awaitState(id, "READY")

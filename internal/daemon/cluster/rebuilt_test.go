@@ -22,7 +22,7 @@ func TestARebuiltClusterIsFollowedIfItsAddressRespondsBeforeItsName(t *testing.T
 		var down atomic.Bool
 		restart := func() *cluster {
 			return build(t, func() (*rest.Config, error) {
-				return &rest.Config{Host: "https://" + name, TLSClientConfig: rest.TLSClientConfig{CAData: server.CAPEM}}, nil
+				return &rest.Config{Host: "https://" + name, CAData: server.CAPEM}, nil
 			}, func(o *Options) {
 				o.Directory = directory
 				o.Config.Servers = []string{server.URL}

@@ -159,7 +159,7 @@ func TestRouteThroughAPeerBypassesThisHostsEgressProxy(t *testing.T) {
 		p.firewall.Set(firewall.Refuse, "127.0.0.1:3128")
 		c := build(t, func() (*rest.Config, error) {
 			return &rest.Config{
-				Host: server.URL, TLSClientConfig: rest.TLSClientConfig{CAData: server.CAPEM},
+				Host: server.URL, CAData: server.CAPEM,
 				Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: "127.0.0.1:3128"}),
 			}, nil
 		}, p.connect)

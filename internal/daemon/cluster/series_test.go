@@ -28,7 +28,7 @@ func TestTheClusterThatStartedLastOwnsTheCounters(t *testing.T) {
 		}
 		old := run(t, all[:1], share)
 		next := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: all[1].URL, TLSClientConfig: rest.TLSClientConfig{CAData: all[1].CAPEM}}, nil
+			return &rest.Config{Host: all[1].URL, CAData: all[1].CAPEM}, nil
 		}, share)
 		wantOnly("before the successor starts", all[0].Addr)
 

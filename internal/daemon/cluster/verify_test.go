@@ -361,7 +361,7 @@ func TestAServerThatMayHaveEndedIsNoLongerVerified(t *testing.T) {
 	probe := func(kind health.ResultKind) func(*cluster, *member) {
 		return func(c *cluster, m *member) {
 			check, _ := m.record.BeginProbe()
-			c.prober.verify(c.t.Context(), m, check, verify.Probe{Result: health.Result{Kind: kind}, Regular: true})
+			c.prober.verify(c.t.Context(), m, check, verify.Probe{Kind: kind, Regular: true})
 		}
 	}
 	become := func(state health.State) func(*cluster, *member) {

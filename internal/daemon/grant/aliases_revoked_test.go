@@ -21,7 +21,7 @@ func TestAnApproverIsRevokedWheneverTheirListedNameIsRefused(t *testing.T) {
 	}
 	onRequest := &config.OnRequest{Approvers: map[string][]string{"bob": {"corp:robert"}}}
 	cfg := &config.Configuration{Clients: []config.Client{{Name: "dev", Grants: []config.Grant{{OnRequest: onRequest}}}}}
-	bob := Approver{Operator: identify.Operator{Name: "bob"}}
+	bob := Approver{Name: "bob"}
 	for revoked, want := range map[string]bool{
 		"dev/corp:robert":     true,
 		"ops/corp:robert":     true,

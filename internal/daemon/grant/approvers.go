@@ -89,7 +89,7 @@ func (all approvers) entry(a Approver) (known []string, listed bool) {
 // them. It waits for the system's user database.
 func (all approvers) resolve(ctx context.Context, users *identify.Users, recorded []string) (found []Approver) {
 	for _, name := range recorded {
-		a := Approver{Operator: identify.Operator{Name: all.directory.Unprefixed(name)}}
+		a := Approver{Name: all.directory.Unprefixed(name)}
 		if a.Name != name {
 			a.client = name
 		} else if _, listed := all.entry(a); listed {

@@ -24,7 +24,7 @@ func offering(maxFor time.Duration, approvals int) offers {
 
 func asked(client string) Grant {
 	return Grant{
-		ID: "id-" + client[max(0, len(client)-8):], GrantName: decision.GrantName{Client: client, Cluster: "prod", Policy: "all"}, State: Pending, Reason: "why",
+		ID: "id-" + client[max(0, len(client)-8):], Client: client, Cluster: "prod", Policy: "all", State: Pending, Reason: "why",
 		Wanted: time.Hour, Until: time.Now().Add(24 * time.Hour),
 	}
 }

@@ -108,7 +108,7 @@ func (h *host) request(client, policy string) string {
 }
 
 func (h *host) approve(id, user string) error {
-	_, err := h.ApproveAs(h.t.Context(), id, Approver{Operator: identify.Operator{Name: user}})
+	_, err := h.ApproveAs(h.t.Context(), id, Approver{Name: user})
 	return err
 }
 

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
@@ -46,7 +45,7 @@ func TestWhichRecordsRevokeAnApprover(t *testing.T) {
 	} {
 		withHost(t, 1, func(h *host) {
 			h.revokeWithRecord(c.revoked, c.covers)
-			if got := h.Aliases().RevocationOf(Approver{Operator: identify.Operator{Name: "eve"}}) != ""; got != c.want {
+			if got := h.Aliases().RevocationOf(Approver{Name: "eve"}) != ""; got != c.want {
 				t.Errorf("%s: revoked: %t", name, got)
 			}
 		})

@@ -74,7 +74,7 @@ func TestMetricsOfAFinishedRequest(t *testing.T) {
 func TestOnlyTheFailuresOfUnsharedCredentialsAreCountedByClient(t *testing.T) {
 	for unshared, want := range map[bool]float64{true: 1, false: 0} {
 		r, metrics, _ := newRequests(false)
-		caller := &admission.Caller{Identity: identify.Identity{Client: "ann"}, Grant: &admission.Grant{Terms: admission.Terms{Unshared: unshared}}}
+		caller := &admission.Caller{Identity: identify.Identity{Client: "ann"}, Grant: &admission.Grant{Unshared: unshared}}
 		r.Begin("", "")
 		r.End("", &proxy.Record{Refused: forward.RefusedCredential, Caller: caller})
 		if got := value(t, metrics, "unshared_credential_failures_total", "ann"); got != want {
@@ -88,7 +88,7 @@ func TestTheAccessLogSaysHowAStreamEnded(t *testing.T) {
 	r.Begin("prod", "watch")
 	r.End("watch", &proxy.Record{
 		Cluster: "prod", Code: 200, SharedWatch: "joined", Former: []string{"10.0.0.1:6443"}, CloseReason: flight.CloseRevoked, Err: errors.New("revoked"),
-		Caller: &admission.Caller{Client: &admission.Client{Name: "dev/ann"}, Grant: &admission.Grant{Terms: admission.Terms{Credential: "broker"}}},
+		Caller: &admission.Caller{Client: &admission.Client{Name: "dev/ann"}, Grant: &admission.Grant{Credential: "broker"}},
 	})
 	line := fmt.Sprint(logs.All()[0].ContextMap())
 	for _, want := range []string{"client:dev/ann", "credential:broker", "shared-watch:joined", "resumed-from:[10.0.0.1:6443]", "close-reason:revoked", "cause:revoked"} {

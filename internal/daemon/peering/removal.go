@@ -37,7 +37,7 @@ func (d *directory) Remove(host string, on bool, added []Added) (done admin.Host
 		return done, err
 	}
 	if i.Name == "" {
-		return admin.HostRemoval{RemovedHost: admin.RemovedHost{Name: host}, Unchanged: true}, nil
+		return admin.HostRemoval{Name: host, Unchanged: true}, nil
 	}
 	i.On = on
 	if i, err = d.gossip.Intend(i); err != nil {

@@ -39,7 +39,7 @@ func withHost(t *testing.T, test func(*testing.T, *host)) {
 		defer func() { cancel(); work.Wait(); h.Close() }()
 		for i, id := range []string{"a1", "a2", "b3", "c4"} {
 			shell, err := h.Begin(recording.Request{
-				Session:   recording.Session{ID: id, Client: "staff", Person: fmt.Sprint("p", i%2), Cluster: "prod", Namespace: "shop", Pod: "web-" + id, Recorded: id != "c4"},
+				ID: id, Client: "staff", Person: fmt.Sprint("p", i%2), Cluster: "prod", Namespace: "shop", Pod: "web-" + id, Recorded: id != "c4",
 				WebSocket: true, HTTP: new(http.Request),
 				End: func(why error) { h.ended <- fmt.Errorf("%s: %w", id, why) },
 			})

@@ -66,7 +66,7 @@ func (r *Record) BeginProbe() (c *Check, failing bool) {
 func (r *Record) BeginRead(listedHost bool) *Check {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	probe := Probe{Result: health.Result{Code: r.codeAtRead}, ListedHost: listedHost}
+	probe := Probe{Code: r.codeAtRead, ListedHost: listedHost}
 	return &Check{record: r, invalidations: r.invalidations, probe: probe}
 }
 

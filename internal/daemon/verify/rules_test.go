@@ -35,7 +35,7 @@ func TestWhatAResponseMeansForTheAddressAndTheCluster(t *testing.T) {
 		besideVerified    = snapshot{Address: isPrimary, otherVerified: true}
 		foreignPrimary    = snapshot{Address: isPrimary, state: Foreign}
 		known, fallback   = snapshot{state: Verified}, snapshot{primariesFail: true}
-		discoveredInstead = snapshot{Address: Address{Discovered: true}, primariesFail: true}
+		discoveredInstead = snapshot{Discovered: true, primariesFail: true}
 	)
 	for _, test := range []struct {
 		name     string

@@ -48,7 +48,7 @@ func TestWhichHTTPSProxiesAreTrusted(t *testing.T) {
 	host, serverName := pki.Server("127.0.0.1"), pki.Server("api.test")
 	private := &tls.Config{RootCAs: own.Pool()}
 	named := &tls.Config{RootCAs: own.Pool(), ServerName: "api.test"}
-	insecure, err := rest.TLSConfigFor(&rest.Config{TLSClientConfig: rest.TLSClientConfig{Insecure: true}}) // insecure-skip-tls-verify
+	insecure, err := rest.TLSConfigFor(&rest.Config{Insecure: true}) // insecure-skip-tls-verify
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,7 +60,7 @@ func newRig(t *testing.T, edit ...func(*rig)) *rig {
 
 // name has the file lead to a server.
 func (r *rig) name(s *fakeapi.Server, token string) *fakeapi.Server {
-	r.file = &rest.Config{Host: s.URL, BearerToken: token, TLSClientConfig: rest.TLSClientConfig{CAData: s.CA.PEM}}
+	r.file = &rest.Config{Host: s.URL, BearerToken: token, CAData: s.CA.PEM}
 	return s
 }
 

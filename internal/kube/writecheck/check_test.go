@@ -213,7 +213,7 @@ func protobuf(t testing.TB, o interface{ Marshal() ([]byte, error) }) []byte {
 
 func TestProtobufKeepsItsFields(t *testing.T) {
 	w := writeOf(t, "update roles", "PUT /apis/rbac.authorization.k8s.io/v1/namespaces/a/roles/r", runtime.ContentTypeProtobuf)
-	body, err := w.Check(protobuf(t, &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "r"}}), cluster(t, 200, "", ""))
+	body, err := w.Check(protobuf(t, &metav1.PartialObjectMetadata{Name: "r"}), cluster(t, 200, "", ""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,7 +234,7 @@ func TestProtobufKeepsItsFields(t *testing.T) {
 func FuzzDocument(f *testing.F) {
 	f.Add(applyPatch, []byte("metadata: &m {uid: u}\nspec: *m"))
 	f.Add("", []byte(`{"metadata":{"uid":"u"},"metadata":null}`))
-	f.Add(runtime.ContentTypeProtobuf, protobuf(f, &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{UID: "u"}}))
+	f.Add(runtime.ContentTypeProtobuf, protobuf(f, &metav1.PartialObjectMetadata{UID: "u"}))
 	f.Fuzz(func(t *testing.T, contentType string, body []byte) {
 		d, err := readDocument(contentType, body)
 		if err != nil || d.uid() == "" {

@@ -81,7 +81,7 @@ func TestANewNamespaceHasToBeNamedInFull(t *testing.T) {
 	all := []string{"*"}
 	shop := policy.Config{Name: "p", CreatesNamespaces: true, Rules: []policy.Rule{{Verbs: all, APIGroups: all, Resources: all, Namespaces: []string{"shop", "shop-*"}}}}
 	named := func(name string) string {
-		return inProtobuf(t, &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		return inProtobuf(t, &metav1.PartialObjectMetadata{Name: name})
 	}
 	for body, allowed := range map[string]bool{
 		`{"metadata":{"name":"shop"}}`:               true,

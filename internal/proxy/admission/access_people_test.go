@@ -10,7 +10,7 @@ import (
 )
 
 func newTeam(counts *Counts) *Client {
-	team := &Client{Name: "dev", Grants: map[string]*Grant{"prod": {Terms: Terms{PolicyName: "all"}}}, OnRequest: map[string][]*Grant{"prod": {{Terms: Terms{PolicyName: "more"}}}}}
+	team := &Client{Name: "dev", Grants: map[string]*Grant{"prod": {Terms: Terms{PolicyName: "all"}}}, OnRequest: map[string][]*Grant{"prod": {{PolicyName: "more"}}}}
 	team.People = NewPeople(team, counts, limit.Config{MaxWatches: 1})
 	return team
 }

@@ -24,7 +24,7 @@ func TestAPersonsPresentedCredentialsSurviveAReload(t *testing.T) {
 // Revoking a credential ends the approved access requests of those who have presented it.
 func TestCredentialsAreRememberedOnlyForAClientThatCanRequestAGrant(t *testing.T) {
 	for _, canRequest := range []bool{false, true} {
-		a := devAccess(t, &Grant{Terms: Terms{Cluster: clusterNamed("prod"), Policy: policyFor(t, "pods/exec")}})
+		a := devAccess(t, &Grant{Cluster: clusterNamed("prod"), Policy: policyFor(t, "pods/exec")})
 		if canRequest {
 			a.Clients["dev"].OnRequest = map[string][]*Grant{"staging": {{}}}
 		}

@@ -82,7 +82,7 @@ func TestASingleListenersWatchMoves(t *testing.T) {
 				s := r.Servers[0]
 				cfg.Clusters[0].Kubeconfig.Path = "/another"
 				cfg.Clusters[0].Connection.Load = func() (*rest.Config, error) {
-					return &rest.Config{Host: s.URL, BearerToken: testdaemon.OtherToken, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}}, nil
+					return &rest.Config{Host: s.URL, BearerToken: testdaemon.OtherToken, CAData: s.CAPEM}, nil
 				}
 			})
 			if reject {

@@ -17,7 +17,7 @@ func TestACreatesEventNamesTheObject(t *testing.T) {
 		maps = "/api/v1/namespaces/default/configmaps"
 		json = runtime.ContentTypeJSON
 	)
-	object, err := (&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "web", Namespace: "default"}}).Marshal()
+	object, err := (&metav1.PartialObjectMetadata{Name: "web", Namespace: "default"}).Marshal()
 	if err != nil {
 		t.Fatal(err)
 	}

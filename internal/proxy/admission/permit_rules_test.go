@@ -131,7 +131,7 @@ func TestAnOpenRequestIsCheckedAgainstEachNewGeneration(t *testing.T) {
 
 func TestARequestLastsNoLongerThanItsAccessRequest(t *testing.T) {
 	until := time.Now().Add(time.Hour)
-	grant := &Grant{Terms: Terms{Cluster: clusterNamed("prod"), Policy: policyFor(t, "pods/exec"), PolicyName: "p"}}
+	grant := &Grant{Cluster: clusterNamed("prod"), Policy: policyFor(t, "pods/exec"), PolicyName: "p"}
 	approved := func(g Granted) *Access {
 		a := devAccess(t, nil)
 		a.Clients["dev"].OnRequest = map[string][]*Grant{"prod": {grant}}
@@ -159,7 +159,7 @@ func TestARequestLastsNoLongerThanItsAccessRequest(t *testing.T) {
 }
 
 func TestNoAttemptFollowsTheReplacementOfTheClientCA(t *testing.T) {
-	l, r := admitDev(t, devAccess(t, &Grant{Terms: Terms{Cluster: clusterNamed("prod"), Policy: policyFor(t, "pods/exec")}}))
+	l, r := admitDev(t, devAccess(t, &Grant{Cluster: clusterNamed("prod"), Policy: policyFor(t, "pods/exec")}))
 	for stale, want := range map[bool]flight.CloseReason{false: "", true: flight.CloseRemoved} {
 		l.Shared.Stale = func(*http.Request) bool { return stale }
 		if got := reasonOf(r.Permit.Check()); got != want {

@@ -79,7 +79,7 @@ func accessFor(t testing.TB, with forward.Credentials, edit func(*admission.Acce
 	if err != nil {
 		t.Fatal(err)
 	}
-	grant := &admission.Grant{Terms: admission.Terms{Cluster: &forward.Cluster{Name: "test"}, Credential: "withheld", Credentials: with, Policy: all, PolicyName: "all"}}
+	grant := &admission.Grant{Cluster: &forward.Cluster{Name: "test"}, Credential: "withheld", Credentials: with, Policy: all, PolicyName: "all"}
 	a := &admission.Access{
 		Directory: directory,
 		Clients: map[string]*admission.Client{"alice": {

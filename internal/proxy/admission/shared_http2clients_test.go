@@ -23,7 +23,7 @@ func TestHTTP2ClientGoHasOneConnectionForAHundredWatches(t *testing.T) {
 	watched := r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	var connections atomic.Int32
 	client, err := dynamic.NewForConfig(&rest.Config{
-		Host: "https://" + r.Daemon.Addr("tls").String(), BearerToken: testdaemon.BobToken, TLSClientConfig: rest.TLSClientConfig{CAData: r.CA.PEM},
+		Host: "https://" + r.Daemon.Addr("tls").String(), BearerToken: testdaemon.BobToken, CAData: r.CA.PEM,
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			connections.Add(1)
 			return new(net.Dialer).DialContext(ctx, network, address)

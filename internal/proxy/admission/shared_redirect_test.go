@@ -159,7 +159,7 @@ func TestLocalPath(t *testing.T) {
 		{"/clusters/b", "/../c/version", ""},
 		{"/clusters/b", "/%2e%2e/c/version", ""},
 	} {
-		s := shared{&Request{Request: forward.Request{EscapedPath: "/api/v1/pods"}, Caller: &Caller{Prefix: c.prefix}}}
+		s := shared{&Request{EscapedPath: "/api/v1/pods", Caller: &Caller{Prefix: c.prefix}}}
 		if got, ok := s.localPath(forward.Origin{Scheme: "https", Host: "api:6443"}, c.location); got != c.want || ok != (c.want != "") {
 			t.Errorf("%q at %q: %q, %t, want %q", c.location, c.prefix, got, ok, c.want)
 		}

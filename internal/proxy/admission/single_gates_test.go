@@ -18,8 +18,8 @@ type ignoreDenials struct{ Observer }
 func (ignoreDenials) Denied(*http.Request, Denial) {}
 
 func TestWrongHostIsExplainedOnlyToPeople(t *testing.T) {
-	l := Listener{Observer: ignoreDenials{}}
-	l.Log = zap.NewNop()
+	l := Listener{Observer: ignoreDenials{},
+		Log: zap.NewNop()}
 	for _, c := range []struct {
 		agent, accept string
 		explained     bool
@@ -41,8 +41,8 @@ func TestWrongHostIsExplainedOnlyToPeople(t *testing.T) {
 func TestWrongHostAndCrossSiteAreLoggedAtABoundedRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
-		l := Listener{Observer: ignoreDenials{}, Filter: &filter.Filter{}}
-		l.Log = zap.New(core)
+		l := Listener{Observer: ignoreDenials{}, Filter: &filter.Filter{},
+			Log: zap.New(core)}
 		for _, name := range []string{"a", "b", "c"} {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+name+".test/api", nil)
 			r.Header.Set("Origin", "http://"+name+".example")

@@ -72,7 +72,7 @@ func leaseWithCertificate(t *testing.T) *auth.Lease {
 	t.Helper()
 	pair := pki.NewAuthority("ca").Issue("user", pki.Client())
 	k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: func() (*rest.Config, error) {
-		return &rest.Config{Host: "https://server", TLSClientConfig: rest.TLSClientConfig{CertData: pair.PEM, KeyData: pair.KeyPEM}}, nil
+		return &rest.Config{Host: "https://server", CertData: pair.PEM, KeyData: pair.KeyPEM}, nil
 	}})
 	if err != nil {
 		t.Fatal(err)

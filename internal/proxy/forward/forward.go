@@ -134,7 +134,7 @@ func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
 // resetRetries forgets the attempts of an earlier run of the loop, except for their server errors.
 func (x *exchange) resetRetries(since time.Time, avoid []string) {
 	x.retry = retryState{
-		Request: x.Request, retryHistory: retryHistory{since: since}, avoid: x.retry.avoid, repeating: x.retry.repeating,
+		Request: x.Request, since: since, avoid: x.retry.avoid, repeating: x.retry.repeating,
 	}
 	x.retry.avoid.forget(^failedRequest)
 	x.retry.avoid.add(wasTried, avoid...)

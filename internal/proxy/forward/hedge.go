@@ -165,8 +165,8 @@ func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, s
 	x.out.request.Fresh = x.out.request.Fresh || same
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
 	second := &hedgedAttempt{
-		attempt: attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, latency: -1, sent: time.Now()},
-		out:     x.out,
+		Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, latency: -1, sent: time.Now(),
+		out: x.out,
 	}
 	c.ok = false
 	second.call = x.Sender.Connections(c.Value()).Begin(ctx, &x.out.request)

@@ -15,9 +15,9 @@ func TestAMarkNamesTheKindAndExpires(t *testing.T) {
 		c.fail("a", internalError("broken"))
 		c.want("ann", listWidgets, fiveRescues)
 		want := steering.Failing{
-			Kind:        steering.Kind{Verb: "list", Group: "example.com", Version: "v1", Resource: "widgets"},
-			ServerError: steering.ServerError{Code: 500, Message: "broken"},
-			Until:       time.Now().Add(10 * time.Minute),
+			Kind: steering.Kind{Verb: "list", Group: "example.com", Version: "v1", Resource: "widgets"},
+			Code: 500, Message: "broken",
+			Until: time.Now().Add(10 * time.Minute),
 		}
 		<-time.After(10*time.Minute - time.Second)
 		if got, _ := forward.SteeringTable(c.Cluster).FailingAt(upstreamID('a')); got != want {

@@ -80,7 +80,7 @@ func TestACreateInProtobufIsJudgedInJSON(t *testing.T) {
 	t.Parallel()
 	testnet.Test(t, func(t *testing.T) {
 		const path, finalizer, noPhase = "/api/v1/namespaces", "\x12\x03\x0a\x01f", "\x1a\x02\x0a\x00"
-		sent := metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+		sent := metav1.PartialObjectMetadata{Name: "a"}
 		stored := sent
 		stored.UID, stored.CreationTimestamp = "1", metav1.Unix(1893456000, 0)
 		for fields, code := range map[string]int{noPhase: 201, finalizer: 502} {

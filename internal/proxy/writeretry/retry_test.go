@@ -104,7 +104,7 @@ func TestWhichWritesAreCovered(t *testing.T) {
 func TestARefusedCreateIsReadBack(t *testing.T) {
 	t.Parallel()
 	secret := func(created int64, data string) string {
-		o := metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"owner": "helm"}}}
+		o := metav1.PartialObjectMetadata{Name: "a", Labels: map[string]string{"owner": "helm"}}
 		if created > 0 {
 			o.UID, o.CreationTimestamp = "1", metav1.Unix(created, 0)
 		}

@@ -151,7 +151,7 @@ func (w *write) repeatBody(read *readResponse) []byte {
 // deletedStatus returns an API server's response to a DELETE that has removed the object.
 func (w *write) deletedStatus() []byte {
 	body, _ := json.Marshal(metav1.Status{ // these types always marshal
-		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusSuccess,
+		Kind: "Status", APIVersion: "v1", Status: metav1.StatusSuccess,
 		Details: &metav1.StatusDetails{Name: w.name, Group: w.target.Group, Kind: w.target.Resource},
 	})
 	return body

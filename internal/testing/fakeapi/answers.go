@@ -161,8 +161,8 @@ func drain(r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) } // the client
 
 func newStatus(code int, reason metav1.StatusReason, message string, retryAfter int) metav1.Status {
 	status := metav1.Status{
-		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
-		Status:   metav1.StatusFailure, Message: message, Reason: reason, Code: int32(code),
+		Kind: "Status", APIVersion: "v1",
+		Status: metav1.StatusFailure, Message: message, Reason: reason, Code: int32(code),
 	}
 	if retryAfter > 0 {
 		status.Details = &metav1.StatusDetails{RetryAfterSeconds: int32(retryAfter)}

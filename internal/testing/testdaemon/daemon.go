@@ -64,9 +64,9 @@ func Configuration(servers []*fakeapi.Server) *config.Configuration {
 			Connection: config.Connection{
 				Load: func() (*rest.Config, error) {
 					return &rest.Config{
-						Host:            servers[0].URL,
-						BearerToken:     Token,
-						TLSClientConfig: rest.TLSClientConfig{CAData: servers[0].CAPEM},
+						Host:        servers[0].URL,
+						BearerToken: Token,
+						CAData:      servers[0].CAPEM,
 					}, nil
 				},
 			},

@@ -130,7 +130,7 @@ func StartShared(t testing.TB, n int, edit ...func(*Shared, *config.Configuratio
 // share makes the configuration's only listener a shared one and adds the rest.
 func (r *Shared) share(cfg *config.Configuration) {
 	other := config.DefaultCluster("other", config.Connection{Load: func() (*rest.Config, error) {
-		return &rest.Config{Host: r.Other.URL, BearerToken: Token, TLSClientConfig: rest.TLSClientConfig{CAData: r.Other.CAPEM}}, nil
+		return &rest.Config{Host: r.Other.URL, BearerToken: Token, CAData: r.Other.CAPEM}, nil
 	}})
 	other.Discovery.Mode, other.HealthCheck = config.DiscoverNone, healthChecks(r.Other)
 	cfg.Clusters = append(cfg.Clusters, other)

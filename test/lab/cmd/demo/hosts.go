@@ -142,8 +142,8 @@ func (s *service) prepare(l *lab.Lab, dir string) (err error) {
 	}
 	for i := range s.hosts {
 		s.hosts[i] = &host{
-			relay: relay{url: "http://" + free(), admin: "http://" + free()},
-			name:  fmt.Sprint("bastion-", i+1), advertised: "https://" + free(), gossip: free(), relaying: free(),
+			url: "http://" + free(), admin: "http://" + free(),
+			name: fmt.Sprint("bastion-", i+1), advertised: "https://" + free(), gossip: free(), relaying: free(),
 		}
 	}
 	s.laptop = &relay{url: "http://" + free(), admin: "http://" + free()}

@@ -162,12 +162,13 @@ func refuse(w http.ResponseWriter, code int, reason metav1.StatusReason, cause, 
 		causes = append(causes, metav1.StatusCause{Type: metav1.CauseType(cause), Message: m})
 	}
 	body, err := json.Marshal(metav1.Status{
-		Kind: "Status", APIVersion: "v1",
-		Status:  metav1.StatusFailure,
-		Message: message,
-		Reason:  reason,
-		Details: &metav1.StatusDetails{Causes: causes},
-		Code:    int32(code),
+		Kind:       "Status",
+		APIVersion: "v1",
+		Status:     metav1.StatusFailure,
+		Message:    message,
+		Reason:     reason,
+		Details:    &metav1.StatusDetails{Causes: causes},
+		Code:       int32(code),
 	})
 	if err != nil { // impossible: a struct of strings and numbers
 		http.Error(w, fmt.Sprintf("encode status: %v", err), http.StatusInternalServerError)

@@ -81,8 +81,7 @@ func NewHandler(o Options) *Handler {
 	h := &Handler{o: o}
 	h.admission = admission.Listener{
 		Log: o.Log, KeepAlive: o.KeepAlive, AppendServerPath: o.AppendServerPath || o.Shared != nil,
-		ShouldReconnect: o.ShouldReconnect,
-		Name:            o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
+		ShouldReconnect: o.ShouldReconnect, Name: o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
 		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
 		Observer: observer{&h.o},
 		Current:  func() *admission.Listener { return &h.latest().admission },

@@ -50,10 +50,11 @@ func check(dir string) error {
 
 func methodNotAllowed(w http.ResponseWriter, method string) {
 	status := metav1.Status{
-		Kind: "Status", APIVersion: "v1",
-		Status:  metav1.StatusFailure,
-		Message: fmt.Sprintf("static files can be read with GET and HEAD, not with %s", method),
-		Reason:  metav1.StatusReasonMethodNotAllowed,
+		Kind:       "Status",
+		APIVersion: "v1",
+		Status:     metav1.StatusFailure,
+		Message:    fmt.Sprintf("static files can be read with GET and HEAD, not with %s", method),
+		Reason:     metav1.StatusReasonMethodNotAllowed,
 		Details: &metav1.StatusDetails{Causes: []metav1.StatusCause{
 			{Type: "StaticFilesReadOnly", Message: "the path is below the static prefix of this listener"},
 		}},

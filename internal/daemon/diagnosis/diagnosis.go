@@ -92,8 +92,9 @@ type report struct {
 
 // add adds a problem of which doctor warns.
 func (r *report) add(severity, check, remedy, format string, args ...any) {
-	r.found = append(r.found, Problem{Of: r.of,
-		Severity: severity, Check: check, Cause: message.OneLine(fmt.Sprintf(format, args...)), Remedy: message.OneLine(remedy)})
+	r.found = append(r.found, Problem{
+		Of: r.of, Severity: severity, Check: check, Cause: message.OneLine(fmt.Sprintf(format, args...)), Remedy: message.OneLine(remedy),
+	})
 }
 
 // fail adds a problem that fails doctor.

@@ -30,8 +30,10 @@ func (o *observations) Know(clusters []*cluster.Cluster, clients []string) {
 	if o == nil {
 		return
 	}
-	k := &known{upstreams: make(map[string][]clusterUpstream),
-		Upstreams: make(map[string][]decision.Upstream), Clients: make(map[string]string, len(clients))}
+	k := &known{
+		upstreams: make(map[string][]clusterUpstream),
+		Upstreams: make(map[string][]decision.Upstream), Clients: make(map[string]string, len(clients)),
+	}
 	for _, c := range clusters {
 		for id, key := range c.Keys() {
 			k.upstreams[key] = append(k.upstreams[key], clusterUpstream{c, id})

@@ -73,7 +73,8 @@ func (x *exchange) checkout(ctx context.Context, r *Request) (*conn, h2client.Co
 	*w = waiter{
 		began: time.Now(), shareable: r.Shareable && !x.single && !r.Close && !r.hasReader(),
 		write: r.Write, bulk: r.Bulk, multiClient: r.MultiClient, longRunning: r.HeaderTimeout < 0,
-		fresh: r.Fresh, upgrade: x.upgrade, impatient: r.Impatient}
+		fresh: r.Fresh, upgrade: x.upgrade, impatient: r.Impatient,
+	}
 	defer t.leave(ctx, w)
 	mayReuse := !w.fresh && !w.upgrade
 	reliesOnPings := mayReuse && (w.write || w.longRunning)

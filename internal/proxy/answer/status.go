@@ -36,11 +36,12 @@ type Status struct {
 // Write sends the response, together with the header fields that w already has.
 func (a Status) Write(w http.ResponseWriter, auditID string) {
 	status := metav1.Status{
-		Kind: "Status", APIVersion: "v1",
-		Status:  metav1.StatusFailure,
-		Message: a.Message,
-		Reason:  a.Reason,
-		Code:    int32(a.Code),
+		Kind:       "Status",
+		APIVersion: "v1",
+		Status:     metav1.StatusFailure,
+		Message:    a.Message,
+		Reason:     a.Reason,
+		Code:       int32(a.Code),
 		Details: &metav1.StatusDetails{
 			Causes:            []metav1.StatusCause{{Type: a.Cause, Message: a.Message}},
 			RetryAfterSeconds: int32(a.RetryAfter),

@@ -104,12 +104,24 @@ linters:
       - path: ^internal/net/rawio/calls_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.
-      - path: ^(internal/recording|internal/cli/sessions|test/bench)/
+      - path: ^(cli|internal/recording|internal/cli/sessions|test/bench)/
         linters: [staticcheck]
         text: SA1019.*age\.(ParseRecipients|GenerateX25519Identity) # Existing configurations have X25519 keys.
-      - path: ^internal/relay/settings\.go$
+      - path: ^internal/(relay/settings|http/httpclient/dial_proxy_tls|kube/endpoints/node_certificate)\.go$
         linters: [gosec]
-        text: G402 # VerifyConnection checks the chain and the name, which is a URI.
+        text: G402 # VerifyConnection checks the chain and a name that crypto/tls cannot check.
+      - path: ^internal/http/h2server/server\.go$
+        linters: [gosec]
+        text: G112 # conn.headerTimer bounds the time for the headers.
+      - path: ^internal/issued/record\.go$
+        linters: [gosec]
+        text: G30[12] # The mode is that of a directory of certificates, which are public.
+      - path: ^health/transport\.go$
+        linters: [gosec]
+        text: G125 # The path is that of a health check, and no client chooses it.
+      - path: ^(cli/doctor_table|hack/apidiff/main)\.go$
+        linters: [gosec]
+        text: G602 # A condition before the index keeps it in range.
       - path: ^internal/cli/login/cache\.go$
         linters: [gosec]
         text: G117|G302 # This file is where tokens are kept; the mode is a directory's.

@@ -49,8 +49,8 @@ func TestInitRefusesWrongFlags(t *testing.T) {
 		"--users=system:admin":          "is not a person",
 		"--issuer=https://i --groups=a": "go together",
 		"--issuer=https://i --client-id=k --groups=a,system:masters": "is not a group of people",
-		"--users=a --policy=all":                                     "want read-only or everything",
-		"--users=a --service-account=relay":                          "want NAMESPACE/NAME",
+		"--users=a --policy=all":            "want read-only or everything",
+		"--users=a --service-account=relay": "want NAMESPACE/NAME",
 	} {
 		if r := run(t, "kuberelay", append([]string{"init"}, strings.Fields(flags)...)...); r.code != 2 || !strings.Contains(r.stderr, want) {
 			t.Errorf("%s: %+v", flags, r)

@@ -89,7 +89,9 @@ func TestHelp(t *testing.T) {
 			t.Errorf("%q --help: exit code %d, standard error %q", args, r.code, r.stderr)
 		}
 		for line := range strings.Lines(r.stdout) {
-			if utf8.RuneCountInString(line) > defaultWidth+1 || strings.HasSuffix(line, " \n") || strings.Contains(line, "COMMAND bash") {
+			// Users copy that default to extend it, and a line break would change its patterns.
+			tooLong := utf8.RuneCountInString(line) > defaultWidth+1 && !strings.HasPrefix(line, "    --reject-paths=")
+			if tooLong || strings.HasSuffix(line, " \n") || strings.Contains(line, "COMMAND bash") {
 				t.Errorf("%q --help: line %q", args, line)
 			}
 		}

@@ -54,7 +54,6 @@ func (p *program) noteCallback(i *ssa.MakeInterface) {
 	}
 	methods := named.Underlying().(*types.Interface)
 	for m := range methods.Methods() {
-		m := m
 		selection := p.ssa.MethodSets.MethodSet(i.X.Type()).Lookup(m.Pkg(), m.Name())
 		if selection == nil {
 			continue

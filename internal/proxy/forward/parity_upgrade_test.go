@@ -131,7 +131,7 @@ func TestParityWhatIsUpgraded(t *testing.T) {
 			{"GET /api/v1/namespaces/x/pods/p/log?follow=1", testdaemon.WebSocket, upgraded},
 			{"GET /api/v1/namespaces/x/pods/p:80/proxy/ws", testdaemon.WebSocket, upgraded},
 			{"GET /api/v1/namespaces/x/services/s/proxy/", testdaemon.WebSocket, upgraded},
-			{"GET /api/v1/nodes/n/proxy/run", testdaemon.WebSocket, upgraded},
+			{"GET /api/v1/nodes/n/proxy/portForward/x/p", testdaemon.WebSocket, upgraded},
 			{"GET /api/v1/pods?watch=1", testdaemon.WebSocket, upgraded},
 			{"GET /api/v1/watch/pods", testdaemon.WebSocket, upgraded},
 			{"GET /api/v1/pods", testdaemon.WebSocket, plain},

@@ -11,6 +11,7 @@ import { createServer } from 'node:https';
 import { createInterface } from 'node:readline';
 
 import Provider from 'oidc-provider';
+import MemoryAdapter from 'oidc-provider/lib/adapters/memory_adapter.js';
 
 const [certificate, key, settings] = process.argv.slice(2);
 const {
@@ -28,10 +29,11 @@ const server = createServer({ cert: readFileSync(certificate), key: readFileSync
 await once(server.listen(0, '127.0.0.1'), 'listening');
 const url = `https://127.0.0.1:${server.address().port}`;
 
-// Sessions and refresh tokens outlive a Provider: the package keeps them in one store per process.
 function startWithNewKey() {
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   const provider = new Provider(url, {
+    // One store for the process, so that sessions and refresh tokens outlive a Provider.
+    adapter: (model) => new MemoryAdapter(model),
     jwks: { keys: [privateKey.export({ format: 'jwk' })] },
     cookies: { keys: ['only for tests'] },
     clients: [{

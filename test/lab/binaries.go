@@ -24,7 +24,7 @@ type Paths struct {
 
 // KubernetesVersion is the version that is built from Go modules. The tests of SPDY need its kubectl to obey
 // KUBECTL_REMOTE_COMMAND_WEBSOCKETS and KUBECTL_PORT_FORWARD_WEBSOCKETS, which 1.38 does not.
-const KubernetesVersion = "v1.37.3"
+const KubernetesVersion = "v1.37.4"
 
 // Binaries returns the programs of KubernetesVersion. Missing ones are built from the tool
 // modules next to this package, which takes several minutes the first time, and

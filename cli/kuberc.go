@@ -47,16 +47,18 @@ func pluginPolicy(path string) (api.PluginPolicy, error) {
 		return api.PluginPolicy{}, nil
 	}
 	named := cmp.Or(path, variable)
-	p, err := readPreference(cmp.Or(named, filepath.Join(clientcmd.RecommendedConfigDir, "kuberc")))
+	file := cmp.Or(named, filepath.Join(clientcmd.RecommendedConfigDir, "kuberc"))
+	p, err := readPreference(file)
 	if err != nil && named != "" {
 		return api.PluginPolicy{}, fmt.Errorf("cannot tell which exec plugins the kuberc file allows: %w", err)
 	}
 	policy := api.PluginPolicy{PolicyType: p.Policy}
-	for _, entry := range p.Allowlist {
-		if p.APIVersion != kubercV1 {
-			entry.Command = cmp.Or(entry.Command, entry.Name)
+	for i, entry := range p.Allowlist {
+		if p.APIVersion == kubercV1 && entry.Command == "" {
+			return api.PluginPolicy{}, fmt.Errorf(
+				"%s: credentialPluginAllowlist[%d] has no command: in a kuberc of version v1, write command instead of name", file, i)
 		}
-		policy.Allowlist = append(policy.Allowlist, api.AllowlistEntry{Command: entry.Command})
+		policy.Allowlist = append(policy.Allowlist, api.AllowlistEntry{Command: cmp.Or(entry.Command, entry.Name)})
 	}
 	return policy, nil
 }

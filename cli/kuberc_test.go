@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -24,5 +26,18 @@ contexts: [{name: c, context: {cluster: c, user: u}}]`)
 		if got, err := adminKubeconfig(kubeconfig, "c").ClientConfig(); err != nil || got.ExecProvider.PluginPolicy.PolicyType != "DenyAll" {
 			t.Errorf("after %q: got %v, %v", skipped, got, err)
 		}
+	}
+}
+
+func TestTheErrorForAnOutdatedKubercFieldNamesTheFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "kuberc")
+	write(t, path, `apiVersion: kubectl.config.k8s.io/v1
+kind: Preference
+credentialPluginPolicy: Allowlist
+credentialPluginAllowlist: [{command: aws}, {name: gcloud}]
+`)
+	_, err := pluginPolicy(path)
+	if want := path + ": credentialPluginAllowlist[1] has no command"; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want %q", err, want)
 	}
 }

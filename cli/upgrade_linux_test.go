@@ -132,7 +132,7 @@ func TestADirectoryOfAnEarlierReleaseStillWorks(t *testing.T) {
 	for version, ca := range map[string]string{
 		"v0.5.0": "0e052842", "v0.6.0": "1e87110a", "v0.7.0": "8afe5c66", "v0.8.0": "fefe5c0b", "v0.9.0": "c5a2ffbe",
 		"v0.10.0": "159df091", "v0.11.0": "3169d49f", "v0.12.0": "0b5d424b", "v0.13.0": "9c48a760", "v0.14.0": "a3ee1402",
-		"v0.15.0": "f8b37ad1",
+		"v0.15.0": "d2cf67c8",
 	} {
 		t.Run(version, released{version, "testdata/" + version, ca}.stillWorks)
 	}
@@ -172,7 +172,7 @@ func (r released) stillWorks(t *testing.T) {
 func TestTheUpdatesAndStartingClustersOfAnEarlierReleaseAreRead(t *testing.T) {
 	const dir = "testdata/v0.15.0"
 	updates, err := history.Read(dir)
-	want := history.History{{ID: "3f6eb50e7f2ccd3e29200346103f8a27", Time: time.Date(2027, 1, 8, 11, 49, 5, 0, time.UTC)}}
+	want := history.History{{ID: "f63b075eadd5609253f17e0c4b8a5b89", Time: time.Date(2027, 1, 8, 13, 42, 59, 0, time.UTC)}}
 	if diff := cmp.Diff(want, updates); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}

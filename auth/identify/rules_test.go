@@ -134,7 +134,7 @@ func TestRefusalsNameTheCauseAndARemedy(t *testing.T) {
 		"no name":                 {object{"email": nil}, "has no claim email", "", nil},
 		"the issuer's slash":      {object{"iss": s.URL + "/"}, "differs in its last slash", s.URL + "/", nil},
 		"another issuer":          {object{"iss": "https://other.example.org"}, `"https://other.example.org" is not configured`, "an issuer that is not configured", nil},
-		"a clock that is ahead":   {object{"nbf": s.clock.now().Unix() + 61}, "not valid before 2026-05-04T12:01:01Z", "", nil},
+		"a clock that is ahead":   {object{"nbf": s.clock.now().Unix() + 301}, "not valid before 2026-05-04T12:05:01Z", "", nil},
 		"an expiry":               {object{"exp": s.clock.now().Unix()}, "expired, at 2026-05-04T12:00:00Z", "#alice-at-issuer", nil},
 		"a claim in another case": {object{"Exp": 1}, `"Exp" differs`, "", nil},
 	} {

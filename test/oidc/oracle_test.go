@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	gooidc "github.com/coreos/go-oidc"
+	gooidc "github.com/coreos/go-oidc/v3/oidc"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"k8s.io/apiserver/pkg/apis/apiserver"

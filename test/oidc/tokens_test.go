@@ -29,7 +29,10 @@ type absent struct{}
 // read the clock one after the other.
 func changes(issuer string, now int64) (all []change) {
 	const us = fakeissuer.ClientID
-	times := list{now - 3600, now - 20, now + 40, now + 80, now + 3600, float64(now) + 600.5, strconv.FormatInt(now+600, 10), now * 1000, 0, -1}
+	times := list{
+		now - 3600, now - 20, now + 40, now + 280, now + 320, now + 3600,
+		float64(now) + 600.5, strconv.FormatInt(now+600, 10), now * 1000, 0, -1,
+	}
 	names := list{"bob", "Ann Lee", "a/b", "system:admin", "ann\n", "a\u200cb", strings.Repeat("n", 300), list{"ann"}}
 	groups := list{"a", list{"a", "a"}, list{"a", nil}, list{"a", ""}, list{"a", 1}, list{list{"a"}}, list{"system:masters"}, slices.Repeat(list{"a-long-name"}, 3000)}
 	for _, of := range []struct {

@@ -60,7 +60,7 @@ func TestAnIssuerThatOnlyTheProcessCannotReach(t *testing.T) {
 }
 
 func TestClockOfAnIssuer(t *testing.T) {
-	for ahead, want := range map[time.Duration]Verdict{time.Second: OK, 45 * time.Second: Warning, 2 * time.Minute: Failed, -2 * time.Minute: Warning} {
+	for ahead, want := range map[time.Duration]Verdict{time.Second: OK, 2 * time.Minute: Warning, 6 * time.Minute: Failed, -2 * time.Minute: Warning} {
 		if got := first(t, issuerFindings(identify.IssuerState{Keys: 1, Ahead: &ahead}), "clock"); got.Verdict != want {
 			t.Errorf("%v ahead: %v, want %s", ahead, got, want)
 		}

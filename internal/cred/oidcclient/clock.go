@@ -6,5 +6,5 @@ import "time"
 // that far in the future. Its exp has no allowance, and its iat is not checked.
 //
 // kuberelay login and kuberelay serve both use it, so that a login which succeeds is not
-// refused afterwards. It is what kube-apiserver's authenticator allows (go-oidc v2).
-const ClockSkew = time.Minute
+// refused afterwards. It is what kube-apiserver's authenticator allows since 1.38 (go-oidc v3).
+const ClockSkew = 5 * time.Minute

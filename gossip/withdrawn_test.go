@@ -3,15 +3,14 @@ package gossip
 import (
 	"testing"
 	"time"
-
-	"github.com/kuberelay/kuberelay/gossip/replica"
 )
 
 // Nodes that heard of it on different days, because they restarted, do not hand it to
 // each other forever.
 func TestWithdrawnDecisionIsForgottenByAllNodes(t *testing.T) {
 	const day = 24 * time.Hour
-	decided := time.Now().Add(-6 * day)
+	const kept = 400 * day
+	decided := time.Now().Add(day - kept)
 	old := Intent{Kind: Drain, Target: upstreamA, By: "b", Counter: 7, At: decided}
 	a, b := unstarted(t), unstarted(t)
 	for _, n := range []*node{a, b} {
@@ -19,20 +18,20 @@ func TestWithdrawnDecisionIsForgottenByAllNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := n.Export(); len(got) != 1 {
-			t.Fatalf("after six days it knows %v", got)
+			t.Fatalf("after 399 days it knows %v", got)
 		}
 	}
-	a.known.expire(decided.Add(replica.KeepWithdrawn-time.Second), a.options.Profile)
+	a.known.expire(decided.Add(kept-time.Second), a.options.Profile)
 	if got := a.Export(); len(got) != 1 {
-		t.Fatalf("a second before the week is over it knows %v", got)
+		t.Fatalf("a second before the time is over it knows %v", got)
 	}
-	a.known.expire(decided.Add(replica.KeepWithdrawn), a.options.Profile)
+	a.known.expire(decided.Add(kept), a.options.Profile)
 	if got := a.Export(); len(got) != 0 {
-		t.Fatalf("after a week it knows %v, which came here a moment ago", got)
+		t.Fatalf("after 400 days it knows %v, which came here a moment ago", got)
 	}
 
-	// From a peer, and from a file, after the week.
-	old.At = time.Now().Add(-replica.KeepWithdrawn)
+	// From a peer, and from a file, after that time.
+	old.At = time.Now().Add(-kept)
 	a.take(encodeIntent(old))
 	if got := a.Export(); len(got) != 0 || a.metric("ignored_total", ignoredExpired) != 1 {
 		t.Errorf("a peer has brought back %v", got)

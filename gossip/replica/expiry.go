@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// KeepWithdrawn is how long a withdrawn decision is remembered, so that a
-	// node that was away for less than that does not bring it back.
-	// Revocations and removals of hosts are remembered for 400 days instead.
+	// KeepWithdrawn is how long a withdrawn grant is remembered, so that a node that was away does not
+	// bring it back. No grant lasts longer. Other withdrawn decisions are remembered for 400 days.
 	KeepWithdrawn = 7 * 24 * time.Hour
-	// keepLifted is how long a withdrawn revocation or host removal is remembered. It exceeds a year, so
-	// that restoring a yearly backup does not bring the decision back and lock somebody out.
+	// keepLifted is how long any other withdrawn decision is remembered, since it may have no end of its own. It
+	// exceeds a year, so that restoring a yearly backup does not lock somebody out, or drain a server again.
 	keepLifted = 400 * 24 * time.Hour
 	// keepEnded is how long a decision is remembered after its end. Without this margin, nodes
-	// whose clocks differ would keep sending the decision to each other.
+	// whose clocks differ would keep sending the decision to each other. A longer margin would let an ended
+	// revocation override a permanent one that its author has never seen.
 	keepEnded = 24 * time.Hour
 )
 
@@ -31,9 +31,9 @@ const (
 // peers, which do not bring d back.
 func Over(d *wire.Decision, now time.Time) bool {
 	v, err := retained(d, now).Verdict()
-	keep := KeepWithdrawn
-	if kind := d.GetKind(); kind == wire.Decision_REVOKE || kind == wire.Decision_REMOVE {
-		keep = keepLifted
+	keep := keepLifted
+	if d.GetKind() == wire.Decision_GRANT {
+		keep = KeepWithdrawn
 	}
 	if err != nil || ended(v, now.Add(-keepEnded)) {
 		return true

@@ -53,11 +53,11 @@ func TestDecisionsExpire(t *testing.T) {
 		now     time.Duration
 		want    bool
 	}{
-		"never without an end":                     {&wire.Verdict{On: true}, 1000 * time.Hour, true},
+		"never without an end":                     {&wire.Verdict{On: true}, 1000 * 24 * time.Hour, true},
 		"not at their end":                         {&wire.Verdict{On: true, UntilMs: end}, 2 * time.Hour, true},
 		"a day after their end":                    {&wire.Verdict{On: true, UntilMs: end}, 26 * time.Hour, false},
-		"not six days after they were withdrawn":   {&wire.Verdict{}, 6 * 24 * time.Hour, true},
-		"seven days after they were withdrawn":     {&wire.Verdict{}, 7 * 24 * time.Hour, false},
+		"not 399 days after they were withdrawn":   {&wire.Verdict{}, 399 * 24 * time.Hour, true},
+		"400 days after they were withdrawn":       {&wire.Verdict{}, 400 * 24 * time.Hour, false},
 		"a day after their end, even if withdrawn": {&wire.Verdict{UntilMs: end}, 26 * time.Hour, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -92,12 +92,12 @@ func TestEndedDecisionsMakeRoomForNewOnes(t *testing.T) {
 	}
 }
 
-func TestRevocationsAndRemovalsStayUndoneFor400Days(t *testing.T) {
+func TestOperatorsDecisionsStayUndoneFor400Days(t *testing.T) {
 	const day = 24 * time.Hour
 	start := time.Now()
 	at := wire.Milliseconds(start)
 	for kind, long := range map[wire.Decision_Kind]bool{
-		wire.Decision_REVOKE: true, wire.Decision_REMOVE: true, wire.Decision_DRAIN: false, wire.Decision_GRANT: false,
+		wire.Decision_REVOKE: true, wire.Decision_REMOVE: true, wire.Decision_DRAIN: true, wire.Decision_GRANT: false,
 	} {
 		v := &wire.Verdict{AtMs: at}
 		old, undone := decision("12345678", 1, "a", &wire.Verdict{On: true}), decision("12345678", 2, "a", v)
@@ -108,6 +108,15 @@ func TestRevocationsAndRemovalsStayUndoneFor400Days(t *testing.T) {
 		if got := r.Decide(old, now); (got == Older) != long || !Over(undone, start.Add(400*day)) {
 			t.Errorf("%v, %v: the returning decision is %v, or is never forgotten", kind, v, got)
 		}
+	}
+}
+
+func TestAWithdrawnGrantIsRememberedForAWeek(t *testing.T) {
+	start := time.Now()
+	d := decision("12345678", 1, "a", &wire.Verdict{AtMs: wire.Milliseconds(start)})
+	d.Kind = wire.Decision_GRANT
+	if week := start.Add(7 * 24 * time.Hour); Over(d, week.Add(-time.Second)) || !Over(d, week) {
+		t.Error("it is forgotten sooner or later")
 	}
 }
 

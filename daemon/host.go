@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
@@ -169,11 +168,10 @@ func (h *host) advertiseHashes() {
 	}
 }
 
-// awaitDecisions waits briefly for the peers' decisions, so that an advertised host does not serve a
-// client that was revoked while the host was away. New connections wait at the open sockets.
+// awaitDecisions waits briefly for the peers' decisions, so that this host does not serve a
+// client that was revoked while it was away. New connections wait at the open sockets.
 func (h *host) awaitDecisions(ctx context.Context) {
-	advertised := func(l config.Listener) bool { return l.AdvertiseURL != "" }
-	if h.hasPeers() && slices.ContainsFunc(h.current.Load().config.Listeners, advertised) {
+	if h.hasPeers() {
 		h.peers.AwaitDecisions(ctx)
 	}
 }

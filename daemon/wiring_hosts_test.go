@@ -114,6 +114,8 @@ func TestAStartingHostWaitsForItsPeersRevocations(t *testing.T) {
 		a, _ := h.start("a"), h.start("b")
 		a.Revoke("alice")
 		wantCode(h.start("c"), http.StatusUnauthorized, testdaemon.AliceToken, testdaemon.Pods)
+		unadvertised := func(_ *testdaemon.Shared, c *config.Configuration) { c.Listeners[1].AdvertiseURL = "" }
+		wantCode(h.start("d", unadvertised), http.StatusUnauthorized, testdaemon.AliceToken, testdaemon.Pods)
 	})
 }
 

@@ -19,12 +19,13 @@ const (
 	DeniedAudit           = "audit"           // its audit event cannot be written (503)
 	DeniedRecording       = "recording"       // an exec session that cannot be recorded (503)
 	DeniedLoop            = "loop"            // kuberelay itself has sent it to the same cluster (508)
+	DeniedHostRemoved     = "host_removed"    // an operator has removed this host (503)
 )
 
 var deniedReasons = []string{
 	DeniedHost, DeniedPath, DeniedMethod, DeniedCrossSite, DeniedUnauthenticated, DeniedRevoked, DeniedForbidden,
 	DeniedImpersonation, DeniedMalformed, DeniedBadPath, DeniedLimit,
-	DeniedCredential, DeniedAudit, DeniedRecording, DeniedLoop,
+	DeniedCredential, DeniedAudit, DeniedRecording, DeniedLoop, DeniedHostRemoved,
 }
 
 // Denied counts a request that kuberelay refused. The reason is one of the

@@ -36,8 +36,12 @@ it. Every "kuberelay proxy" learns of the removal at its next health check. It
 then stops sending requests and credentials to the host, even if the host is in
 its kubeconfig. Proxies and hosts that run v0.2.0 or older ignore the removal.
 
-Removing a host does not stop it or invalidate its secrets. The command prints
-which secrets to rotate if the host was compromised.`,
+Once the removed host learns of it, that host responds to all clients with 503,
+and ends open requests after gracePeriod. It keeps serving if it reaches no
+other host, or runs v0.15.0 or older.
+
+Removing a host does not stop its process or invalidate its secrets. The command
+prints which secrets to rotate if the host was compromised.`,
 		Example: `# Remove a decommissioned host
 COMMAND bastion-2.example.org
 

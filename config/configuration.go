@@ -100,9 +100,9 @@ type Configuration struct {
 	// Without that directory, the state is lost when the process exits.
 	StateFile string `yaml:"stateFile"`
 
-	// Grace is how long open requests and streams may continue after a shutdown begins, or after a
-	// reload removes their cluster, upstream or listener. They are then aborted. Zero aborts them
-	// immediately. Default 10s.
+	// Grace is how long open requests and streams may continue after a shutdown begins, after a
+	// reload removes their cluster, upstream or listener, or after this host learns of its removal. They
+	// are then aborted. Zero aborts them immediately. Default 10s.
 	Grace time.Duration `yaml:"gracePeriod"`
 }
 

@@ -102,6 +102,7 @@ func (h *host) start(ctx context.Context, counts *admission.Counts) error {
 		}
 		h.life.loop(sharedLimitsGuard, func(ctx context.Context) { quota.Run(ctx, o) })
 		h.life.loop(clusterUIDGuard, h.readHiddenUIDs)
+		h.life.loop(removalGuard, h.watchRemoval)
 	}
 	h.life.loop(movedStreamsGuard, func(ctx context.Context) {
 		h.moves.Run(ctx, h.peers.AnnounceMoves, quota.EndMoved(&h.registry))
@@ -125,7 +126,9 @@ func (h *host) report(listener, name string) (r hosts.Report) {
 		// Keep this problem, which is more specific than Starting.
 	case h.hasPeers() && h.peers.Uninformed(*h.life.started.Load()):
 		r.Problem = hosts.Starting
-	// CutOff takes precedence over Drained, because it also makes clients move their streams.
+	// CutOff takes precedence over Removed and Drained, because it also makes clients move their streams.
+	case r.Problem != hosts.CutOff && h.peers.IsRemoved():
+		r.Problem = hosts.Removed
 	case r.Problem != hosts.CutOff && !h.drainedSince().IsZero():
 		r.Problem = hosts.Drained
 	case r.Problem.Cause().Serves() && h.auditFails(g):

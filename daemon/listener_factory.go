@@ -91,6 +91,7 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 	} else if err := f.addSingleOptions(&o, c, cluster); err != nil {
 		return nil, err
 	}
+	o.HostRemoved = f.host.peers.IsRemoved
 	o.RetryWrites = c.RetryWrites
 	o.ShouldReconnect = func(cluster string) bool {
 		return f.host.reconnects.Due(&readiness.Listener{Config: c, Addr: at.Addr()}, cluster, time.Now())
@@ -206,5 +207,6 @@ func (f *listenerFactory) newPassthrough(g *generation, c config.Listener) *fron
 		KeepAlive:  c.KeepAlive,
 		DrainLimit: g.config.Grace / 2, // a connection that never pauses is closed before the stop would fail
 		AccessLog:  g.config.Log.AccessLog, Metrics: f.passed, Track: passthrough.In(&f.registry),
+		HostRemoved: f.host.peers.IsRemoved,
 	})
 }

@@ -105,10 +105,10 @@ func (d *Daemon) hostState() (able map[string]bool, drained bool) {
 }
 
 // clientsByCluster returns what this host knows about the clients of each cluster. Unlike hostState, it ignores what
-// only sends clients elsewhere: a removed host still serves those that arrive.
+// only sends clients elsewhere: an unready host may still serve those that arrive.
 func (d *Daemon) clientsByCluster() map[string]diagnosis.Clients {
 	g := d.current.Load()
-	failure := d.auditFailure(g)
+	failure := d.hostFailure(g)
 	state := d.clients.readiness(g, d.files.brokenSockets())
 	all := make(map[string]diagnosis.Clients, len(g.clusters))
 	for _, c := range g.clusters {

@@ -9,8 +9,8 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// A removed node stays a member of the mesh while it runs, so that it still learns of revocations
-// and of the end of its removal. But no node waits for it, looks for it, or counts it as failed.
+// A removed node stays a member of the mesh while it runs, so that it still knows the other nodes,
+// and learns of the end of its removal. But no node waits for it, looks for it, or counts it as failed.
 
 // HostID identifies a node as the target of a [Remove] decision.
 func HostID(name string) string { return nameID("host", name) }

@@ -61,6 +61,9 @@ type Options struct {
 	// ShouldReconnect reports whether a load balancer would send a cluster's clients to a better host. A failed
 	// request then closes its connection gracefully. It may be nil, and must not block.
 	ShouldReconnect func(cluster string) bool
+	// HostRemoved reports whether an operator has removed this host from its installation. The listener then responds
+	// with 503, except to probes and to requests for the list of hosts. It may be nil, and must not block.
+	HostRemoved func() bool
 	// Tracing creates spans for requests. It is nil if tracing is off.
 	Tracing *Tracing
 }
@@ -83,8 +86,8 @@ func NewHandler(o Options) *Handler {
 		Log: o.Log, KeepAlive: o.KeepAlive, AppendServerPath: o.AppendServerPath || o.Shared != nil,
 		ShouldReconnect: o.ShouldReconnect, Name: o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
 		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
-		Observer: observer{&h.o},
-		Current:  func() *admission.Listener { return &h.latest().admission },
+		Observer: observer{&h.o}, HostRemoved: o.HostRemoved,
+		Current: func() *admission.Listener { return &h.latest().admission },
 	}
 	if o.RetryWrites != nil {
 		h.admission.AfterWrite = writeretry.Suggest

@@ -84,6 +84,7 @@ const (
 	HostStopping          Cause = "host-stopping"
 	HostStarting          Cause = "host-starting"
 	HostDrained           Cause = "host-drained"
+	HostRemoved           Cause = "host-removed"
 	HostCutOff            Cause = "host-cut-off"
 	HostDegraded          Cause = "host-degraded"
 	HostNoAudit           Cause = "host-no-audit"

@@ -150,6 +150,7 @@ var table = map[Cause]entry{
 		severity: Warning, text: "an operator has drained the host",
 		remedy: "none is needed here: after its maintenance, kuberelay's operator undrains it",
 	},
+	HostRemoved:      {text: "an operator has removed the host", remedy: "ask kuberelay's operator for a kubeconfig with the current hosts"},
 	HostCutOff:       {text: "the host cannot reach the cluster", remedy: "ask kuberelay's operator to check the cluster, and that host's route to it"},
 	HostDegraded:     {text: "none of the host's API servers is READY", remedy: "ask kuberelay's operator to check the cluster"},
 	HostNoAudit:      {text: "the host cannot write its audit log", remedy: askAboutHost},

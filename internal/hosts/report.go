@@ -48,6 +48,7 @@ const (
 	Stopping     Problem = "stopping"
 	Starting     Problem = "starting"
 	Drained      Problem = "drained"
+	Removed      Problem = "removed"
 	CutOff       Problem = "cut-off"
 	Degraded     Problem = "degraded"
 	NoAudit      Problem = "audit"
@@ -64,6 +65,7 @@ var problemCauses = map[Problem]cause.Cause{
 	Stopping:          cause.HostStopping,
 	Starting:          cause.HostStarting,
 	Drained:           cause.HostDrained,
+	Removed:           cause.HostRemoved,
 	CutOff:            cause.HostCutOff,
 	Degraded:          cause.HostDegraded,
 	NoAudit:           cause.HostNoAudit,

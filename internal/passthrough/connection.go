@@ -94,6 +94,9 @@ func (c *connection) cluster() Cluster {
 // pass connects the client to a server, and copies bytes until the connection ends. early holds bytes
 // already read from the client.
 func (c *connection) pass(early []byte) *refusal {
+	if removed := c.settings.HostRemoved; removed != nil && removed() {
+		return hostRemoved
+	}
 	cluster := c.cluster()
 	members := cluster.Members()
 	if c.settings.Connect && !c.server.names.has(cluster.Route.Name, members, c.target) {

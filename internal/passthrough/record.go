@@ -32,6 +32,7 @@ var (
 	malformed       = &refusal{"malformed", http.StatusBadRequest, "want CONNECT HOST:PORT HTTP/1.1, without TLS"}
 	notConnect      = &refusal{"malformed", http.StatusMethodNotAllowed, "only CONNECT is served: use this address as the proxy-url for an https server"}
 	notInPool       = &refusal{"not_in_pool", http.StatusForbidden, "the target is not an API server of this listener's cluster"}
+	hostRemoved     = &refusal{"host_removed", http.StatusServiceUnavailable, "this host was removed from the installation: use another host"}
 	noServer        = &refusal{"no_server", http.StatusServiceUnavailable, "no API server is usable"}
 	loop            = &refusal{"loop", http.StatusLoopDetected, "kuberelay's own kubeconfig or HTTPS_PROXY leads to this listener: let it lead to the API servers"}
 )
@@ -53,7 +54,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 // Prepare creates a listener's series, so that the first refusal shows as an increase.
 func (m *Metrics) Prepare(listener string) {
 	m.of(listener)
-	for _, r := range []*refusal{notAllowed, addressFull, listenerFull, left, malformed, notInPool, noServer, loop} {
+	for _, r := range []*refusal{notAllowed, addressFull, listenerFull, left, malformed, notInPool, hostRemoved, noServer, loop} {
 		m.connections.WithLabelValues(listener, r.result)
 	}
 }

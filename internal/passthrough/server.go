@@ -43,6 +43,9 @@ type Settings struct {
 	Metrics    *Metrics
 	// Track registers a connection as in flight, so that it ends with its server.
 	Track Tracker
+	// HostRemoved reports whether an operator has removed this host, which then passes no new connection.
+	// It may be nil.
+	HostRemoved func() bool
 }
 
 // Server has the connections of one listener. Its methods are safe for concurrent use.

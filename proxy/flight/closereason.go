@@ -39,6 +39,8 @@ const (
 	CloseRecording  CloseReason = "recording"  // an exec session can no longer be recorded
 	CloseOperator   CloseReason = "operator"   // an operator ended the exec session
 	CloseNamespaces CloseReason = "namespaces" // the set of namespaces in a watch of namespaces has changed
+
+	CloseHostRemoved CloseReason = "host_removed" // an operator removed this host
 )
 
 // EndedError is why kuberelay ended a request.

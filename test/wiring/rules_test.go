@@ -243,6 +243,22 @@ var rules = []rule{
 		"daemon/host.go", without("r.Removed = h.peers.RemovedURLs(listener)"),
 	},
 	{
+		"a removed host refuses requests", "daemon.TestARemovedHostServesNobody",
+		"daemon/listener_factory.go", without("o.HostRemoved = f.host.peers.IsRemoved"),
+	},
+	{
+		"a removed host passes no connection", "daemon.TestARemovedHostServesNobody",
+		"daemon/listener_factory.go", edit{"HostRemoved: f.host.peers.IsRemoved,", "HostRemoved: plantedOr(@, nil, f.host.peers.IsRemoved),"},
+	},
+	{
+		"a removed host ends its open requests", "daemon.TestARemovedHostEndsOpenRequestsAfterTheGracePeriod",
+		"daemon/host.go", without("h.life.loop(removalGuard, h.watchRemoval)"),
+	},
+	{
+		"a removed host says so to probes", "daemon.TestARemovedHostSaysSoAndNamesTheOthers",
+		"daemon/host.go", without("r.Problem = hosts.Removed"),
+	},
+	{
 		"a new cluster has the stored drains", "daemon.TestAStateFileOfAnEarlierReleaseOpensWhole",
 		"daemon/cluster_factory.go", with("f.store.Drained(name)", "nil"),
 	},

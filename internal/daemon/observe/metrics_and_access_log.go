@@ -107,7 +107,7 @@ func (r *Requests) End(kind string, rec *proxy.Record) {
 // cuts maps close reasons to the label of streams_cut_total.
 var cuts = map[flight.CloseReason]string{
 	flight.CloseRevoked: admin.CutRevoked, flight.CloseExpired: admin.CutExpired, flight.CloseGrant: admin.CutExpired,
-	flight.CloseRemoved: admin.CutReload, flight.CloseReload: admin.CutReload,
+	flight.CloseRemoved: admin.CutReload, flight.CloseReload: admin.CutReload, flight.CloseHostRemoved: admin.CutReload,
 	flight.ClosePolicy: admin.CutPolicy, flight.CloseNamespaces: admin.CutPolicy, flight.CloseCredential: admin.CutCredential,
 	flight.CloseDrain: admin.CutDrain, flight.CloseShutdown: admin.CutShutdown, flight.CloseLimit: admin.CutLimit,
 	flight.CloseRecording: admin.CutRecording, flight.CloseOperator: admin.CutOperator,

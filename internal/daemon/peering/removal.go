@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
-// ErrRemoved is why a host that an operator has removed is not ready.
+// ErrRemoved is why a host that an operator has removed serves nobody.
 var ErrRemoved = errors.New("this host was removed from the installation: stop it (docs/hosts.md#remove-a-host), or run kuberelay hosts remove --undo HOST")
 
 var errNoGossip = &admin.InvalidError{Err: errors.New("this host has no peers, because its configuration has no gossip section")}

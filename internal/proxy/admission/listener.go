@@ -21,6 +21,8 @@ type Listener struct {
 	Observer Observer
 	// Current returns the listener after the latest reload. It never returns nil.
 	Current func() *Listener
+	// HostRemoved may be nil.
+	HostRemoved func() bool
 
 	// The fields of a single listener.
 	Cluster      *forward.Cluster

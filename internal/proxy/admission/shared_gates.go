@@ -78,8 +78,8 @@ type incoming struct {
 }
 
 // admitShared runs the checks of a shared listener in this order: the request's form, host and
-// origin, identity, rate, cluster, path, impersonation, number of concurrent requests, policy. A
-// request that fails a check is refused, counted and audited.
+// origin, this host's removal, identity, rate, cluster, path, impersonation, number of concurrent
+// requests, policy. A request that fails a check is refused, counted and audited.
 func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request {
 	in := incoming{
 		listener: l, access: l.Shared.Access.Load(), w: w, r: r,
@@ -91,6 +91,9 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	}
 	in.purpose, _ = clusterOf(l.Shared.Cluster, escaped)
 	switch {
+	case l.onRemovedHost():
+		in.respondAsRemoved(escaped)
+		return nil
 	case escaped == CredentialPath:
 		in.mint()
 		return nil

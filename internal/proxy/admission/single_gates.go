@@ -18,6 +18,10 @@ import (
 // admitSingle runs kubectl proxy's checks on a request.
 func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request {
 	start := time.Now()
+	if l.onRemovedHost() {
+		l.respondAsRemoved(w, r)
+		return nil
+	}
 	if isLoop(r, l.Cluster) {
 		l.deny(w, r, admin.DeniedLoop, answer.Loop())
 		return nil

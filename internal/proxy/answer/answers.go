@@ -127,7 +127,7 @@ func Ended(e *flight.EndedError) Status {
 		a.Reason = metav1.StatusReasonExpired
 	case flight.CloseLimit:
 		return Limit(e)
-	case flight.CloseReload: // the client is not at fault
+	case flight.CloseReload, flight.CloseHostRemoved: // the client is not at fault
 		return BadGateway(e.Error())
 	}
 	return a

@@ -37,6 +37,18 @@ func Loop() Status {
 	}
 }
 
+// CauseHostRemoved is the cause of [HostRemoved].
+const CauseHostRemoved metav1.CauseType = "HostRemoved"
+
+// HostRemoved is for every request to a host that an operator has removed. It has no Retry-After, because kubectl
+// would ask the same host ten times before it shows the message.
+func HostRemoved() Status {
+	return Status{
+		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: CauseHostRemoved,
+		Message: "this host was removed from the installation: use another host, or ask kuberelay's operator for a new kubeconfig",
+	}
+}
+
 // Cluster is for a client without a grant for a cluster. It is the same if the cluster does not
 // exist. onRequest says which grant the client could request, and is empty if there is none.
 func Cluster(onRequest string) Status {

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -42,6 +43,9 @@ type endpointHost struct {
 type noResponseError struct{ error }
 
 func (e noResponseError) Unwrap() error { return e.error }
+
+// hostRemovedError is the response of a host that an operator has removed. It has processed nothing.
+type hostRemovedError struct{ error }
 
 // endpointClient returns a client for the endpoint at path on the server of the kubeconfig's context.
 func (c *connection) endpointClient(path string) (*endpointClient, error) {
@@ -77,13 +81,20 @@ func (c *connection) endpointClient(path string) (*endpointClient, error) {
 }
 
 // do sends a request to a host that responds, and decodes the response. Only a GET is repeated: a
-// request that changes something may have been processed.
+// request that changes something may have been processed, unless its host was removed.
 func (f *endpointClient) do(ctx context.Context, method string, request, into any) (err error) {
 	for range f.hosts {
 		if err = f.choose(ctx); err != nil {
 			return err
 		}
 		err = f.hosts[0].send(ctx, method, f.path, request, into)
+		if errors.As(err, new(hostRemovedError)) { // it would be chosen again, because it still lists the hosts
+			if len(f.hosts) == 1 {
+				break
+			}
+			f.hosts = f.hosts[1:]
+			continue
+		}
 		if method != http.MethodGet || !errors.As(err, new(noResponseError)) {
 			break
 		}
@@ -167,10 +178,15 @@ func (h endpointHost) send(ctx context.Context, method, path string, request, in
 			r.URL.Host, response.StatusCode)
 	}
 	// Only kuberelay repeats a Status's message as its single cause.
-	if causes := status.Details.Causes; len(causes) == 1 && causes[0].Message == status.Message {
-		return refusedByListener(message.OneLine(status.Message))
+	causes := status.Details.Causes
+	text := message.OneLine(status.Message)
+	switch {
+	case len(causes) != 1 || causes[0].Message != status.Message:
+		return errors.New(text)
+	case causes[0].Type == answer.CauseHostRemoved:
+		return hostRemovedError{fmt.Errorf("%s: %s", r.URL.Host, text)}
 	}
-	return errors.New(message.OneLine(status.Message))
+	return refusedByListener(text)
 }
 
 // refusedByListener is the message of a refusal that is known to be kuberelay's.

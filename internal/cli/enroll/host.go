@@ -85,6 +85,9 @@ func (h *Host) Logins(ctx context.Context) ([]hosts.Login, error) {
 	if err != nil {
 		return nil, h.unreachable(err)
 	}
+	if a.code == http.StatusServiceUnavailable {
+		return nil, fmt.Errorf("%s is unavailable (%s)", h.URL, a.reason())
+	}
 	var offered hosts.Logins
 	malformed := func(l hosts.Login) bool {
 		return !strings.HasPrefix(l.Issuer, "https://") || !visible.MatchString(l.Issuer) || !visible.MatchString(l.ClientID) ||

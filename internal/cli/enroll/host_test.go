@@ -118,6 +118,8 @@ func TestAServerThatIsNoKuberelayIsRefused(t *testing.T) {
 		_, err := listen(t, a, "127.0.0.1", c.code, c.body).Logins(t.Context())
 		wantError(t, err, "offers no login")
 	}
+	_, unavailable := listen(t, a, "127.0.0.1", 503, map[string]string{"message": "removed"}).Logins(t.Context())
+	wantError(t, unavailable, "is unavailable (503: removed)")
 	plain := httptest.NewServer(http.NotFoundHandler())
 	h := &Host{URL: &url.URL{Scheme: "https", Host: plain.Listener.Addr().String()}}
 	wantError(t, h.Pin(t.Context(), ""), "does not speak TLS")

@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+func TestAnAccessRequestMovesOnFromARemovedHost(t *testing.T) {
+	t.Parallel()
+	var served atomic.Int32
+	host := func(refusal *answer.Status) endpointHost {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != hosts.Path && refusal != nil {
+				refusal.Write(w, "id")
+				return
+			}
+			if r.URL.Path != hosts.Path {
+				served.Add(1)
+			}
+			_, _ = io.WriteString(w, "{}")
+		}))
+		t.Cleanup(s.Close)
+		return endpointHost{s.Client(), s.URL}
+	}
+	post := func(all ...endpointHost) error {
+		f := &endpointClient{path: admission.GrantsPath, hosts: all}
+		return f.do(t.Context(), http.MethodPost, struct{}{}, new(struct{}))
+	}
+	removed := new(answer.HostRemoved())
+	if err := post(host(removed), host(removed), host(nil)); err != nil || served.Load() != 1 {
+		t.Errorf("served %d times: %v", served.Load(), err)
+	}
+	if err := post(host(removed), host(removed)); err == nil || !strings.Contains(err.Error(), removed.Message) {
+		t.Errorf("without another host: %v", err)
+	}
+}

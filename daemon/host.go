@@ -59,6 +59,7 @@ func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err err
 		Effect:     h.enforcer.Effect,
 		Moved:      h.moves.Heard,
 		Listen:     h.options.Listen,
+		Added:      func() []peering.Added { return enforce.AddedHosts(h.current.Load().config.Host) },
 		Granted: func(request string) bool {
 			return slices.ContainsFunc(d.grants.Status(), func(g admin.GrantStatus) bool { return g.Request == request })
 		},

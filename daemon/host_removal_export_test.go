@@ -1,12 +1,9 @@
 package daemon
 
-import "context"
+import "github.com/kuberelay/kuberelay/admin"
 
-// RemoveHost is kuberelay hosts remove, for tests whose simulated network has no control socket.
-func RemoveHost(ctx context.Context, d *Daemon, host string, on bool) error {
-	_, err := d.controlOptions().Operations.RemoveHost(ctx, host, on)
-	return err
-}
+// Operations are those of the control socket, which a simulated network does not have.
+func Operations(d *Daemon) admin.Operations { return d.controlOptions().Operations }
 
 // InFlight counts the open requests, including passthrough connections, which the status leaves out.
 func InFlight(d *Daemon) int { return d.registry.Len() }

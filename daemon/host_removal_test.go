@@ -47,7 +47,7 @@ func withRemovable(t *testing.T, test func(*testing.T, removable)) {
 // remove has the peer remove the host, or undo that. It returns when the host has heard of it.
 func (r removable) remove(on bool) {
 	r.T.Helper()
-	if err := daemon.RemoveHost(r.T.Context(), r.peer.Daemon, "a", on); err != nil {
+	if _, err := daemon.Operations(r.peer.Daemon).RemoveHost(r.T.Context(), "a", on); err != nil {
 		r.T.Fatal(err)
 	}
 	time.Sleep(2 * gossipDelay) // no command waits for a removed host

@@ -4,10 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
-	"github.com/kuberelay/kuberelay/gossip/join"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 )
 
@@ -61,43 +59,6 @@ func causeOf(err error) Cause {
 	return CauseSilent
 }
 
-// expectedPeers knows which peers should be in the mesh, and why some of them are not. The caller
-// of a method holds known.mu.
-type expectedPeers struct {
-	known   *meshState
-	allowed *transport.AllowList
-	search  *join.Search
-	names   atomic.Pointer[map[string]string] // see [Config.PeerNames]
-
-	listed atomic.Pointer[[]netip.AddrPort]     // the configured peers that are IP addresses
-	own    *atomic.Pointer[transport.Addresses] // see [endpoint.addresses]
-}
-
-// configure applies the configured peers. It needs no lock.
-func (e *expectedPeers) configure(c Config) {
-	var listed []netip.AddrPort
-	for _, entry := range c.Peers {
-		host, port, _ := transport.SplitHostPort(entry) // only entries that are no address can fail
-		if ip, err := netip.ParseAddr(host); err == nil {
-			listed = append(listed, netip.AddrPortFrom(ip.Unmap(), port))
-		}
-	}
-	e.listed.Store(&listed)
-	e.names.Store(&c.PeerNames)
-}
-
-// disallowed returns the configured IP addresses of peers that are outside allowedCIDRs, which the search skips.
-// A name's addresses do not count, because they may be further addresses of a peer or of this host.
-func (e *expectedPeers) disallowed() (addresses []string) {
-	own := e.own.Load()
-	for _, address := range *e.listed.Load() {
-		if own != nil && !e.allowed.Allows(address.Addr()) && !own.Include(address) {
-			addresses = append(addresses, address.String())
-		}
-	}
-	return addresses
-}
-
 // absences returns the known peers that are expected back, sorted by name, followed by the
 // configured peers that were never found.
 func (e *expectedPeers) absences(now time.Time) []Absence {
@@ -137,32 +98,6 @@ func (e *expectedPeers) absences(now time.Time) []Absence {
 		all = append(all, Absence{Address: entry, Cause: CauseLookup})
 	}
 	return all
-}
-
-// missing returns the addresses at which a peer is expected and has not been found. It leaves out
-// those whose node was removed or is known at another address.
-func (e *expectedPeers) missing() []string {
-	addresses := slices.Concat(e.search.Missing(), e.disallowed())
-	slices.Sort(addresses)
-	return slices.DeleteFunc(slices.Compact(addresses), func(address string) bool {
-		name := (*e.names.Load())[address]
-		p := e.known.peerTable.peers[name]
-		moved := p != nil && p.address.String() != address
-		if e.known.removedAt(address) {
-			return true
-		}
-		removedByName := name != "" && e.known.removed(name)
-		return removedByName || moved
-	})
-}
-
-// unresolved returns the configured peers whose names have never resolved. It leaves out the names of nodes
-// that are known or removed.
-func (e *expectedPeers) unresolved() []string {
-	return slices.DeleteFunc(slices.Clone(e.search.Failures().Unresolved), func(entry string) bool {
-		name, _, _ := strings.Cut(entry, ":")
-		return name == e.known.name || e.known.peerTable.peers[name] != nil || e.known.removed(name)
-	})
 }
 
 // noteOtherKey records that a message from an address could not be decrypted. Anyone can send such a

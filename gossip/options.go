@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -46,6 +47,10 @@ type Options struct {
 	// Pulse receives a heartbeat from each loop, so that a stalled loop is noticed.
 	Pulse stall.Subject
 
+	// Added returns the IP addresses of the nodes that an operator has added, by name. [Config.Peers] may lack them until
+	// the next reload. [Mesh.Receipts] calls it, without a lock, and counts those that have not joined as silent.
+	Added func() map[string]netip.Addr
+
 	// Listen opens the node's network transport. It must not use the mesh. Default: UDP and TCP sockets.
 	Listen Listen
 
@@ -65,6 +70,9 @@ type Network interface {
 }
 
 func (o Options) withDefaults() Options {
+	if o.Added == nil {
+		o.Added = func() map[string]netip.Addr { return nil }
+	}
 	if o.Log == nil {
 		o.Log = zap.NewNop()
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"maps"
 	"math"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -88,13 +89,14 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 
 // Receipts waits until all live peers have confirmed this node's latest decision about a target, or
 // until ctx ends. got has their receipts. silent lists the peers that have sent none: first known
-// peers by name, then the addresses of configured peers that cannot be joined, both sorted, and then
-// configured names that have never resolved. A peer whose version has no receipts counts as silent. A
-// removed peer is in neither result.
+// peers by name, then the addresses of configured peers that cannot be joined, both sorted, then
+// configured names that have never resolved, and then unknown nodes of [Options.Added]. A peer whose
+// version has no receipts counts as silent. A removed peer is in neither result.
 func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (got []Receipt, silent []string) {
 	about := replica.TargetOf(encodeIntent(Intent{Kind: kind, Target: target}))
+	added := m.options.Added()
 	for {
-		got, silent, more := m.decisions.collected(about, m.expected)
+		got, silent, more := m.decisions.collected(about, m.expected, added)
 		if more == nil || ctx.Err() != nil {
 			return got, silent
 		}
@@ -108,7 +110,7 @@ func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (go
 // collected returns what [Mesh.Receipts] would return now. more is closed when the next receipt
 // arrives, and is nil if no further receipt is expected.
 func (ds *decisions) collected(
-	about replica.Target, peers *expectedPeers,
+	about replica.Target, peers *expectedPeers, added map[string]netip.Addr,
 ) (got []Receipt, silent []string, more <-chan struct{}) {
 	ds.known.mu.Lock()
 	defer ds.known.mu.Unlock()
@@ -116,9 +118,9 @@ func (ds *decisions) collected(
 	if all == nil { // the decision has not been sent
 		all = &receipts{}
 	}
-	missing := peers.missing()
+	missing, unresolved := peers.unreached()
 	for _, p := range ds.known.peers(time.Now()) {
-		expected := len(p.Services) > 0 || slices.Contains(missing, p.Address) // even after it has left
+		expected := len(p.Services) > 0 || slices.Contains(missing, p.Address) || peers.vacant(p.Address) // even after it has left
 		missing = slices.DeleteFunc(missing, func(address string) bool { return address == p.Address })
 		if p.Removed {
 			continue
@@ -134,5 +136,5 @@ func (ds *decisions) collected(
 			silent = append(silent, p.Name)
 		}
 	}
-	return got, slices.Concat(silent, missing, peers.unresolved()), more
+	return got, slices.Concat(silent, missing, unresolved, peers.unknown(added)), more
 }

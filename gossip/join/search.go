@@ -75,10 +75,11 @@ type Options struct {
 // (memberlist#222).
 type Search struct {
 	Options
-	seeds   atomic.Pointer[[]Seed]
-	missing atomic.Pointer[[]string]
-	failed  atomic.Pointer[Failures]
-	kick    chan struct{} // cap 1
+	seeds    atomic.Pointer[[]Seed]
+	missing  atomic.Pointer[[]string]
+	failed   atomic.Pointer[Failures]
+	resolved atomic.Pointer[map[string][]netip.AddrPort]
+	kick     chan struct{} // cap 1
 }
 
 // New returns a search for the given seeds, which begins with [Search.Run].
@@ -101,6 +102,15 @@ func (s *Search) Seek(seeds []Seed) {
 func (s *Search) Missing() []string {
 	if missing := s.missing.Load(); missing != nil {
 		return slices.Clone(*missing)
+	}
+	return nil
+}
+
+// Resolved returns the last known addresses of the seeds that are not IP addresses, by [Seed.String]. It includes
+// addresses that are not [Options.Reachable]. The caller must not change the result.
+func (s *Search) Resolved() map[string][]netip.AddrPort {
+	if resolved := s.resolved.Load(); resolved != nil {
+		return *resolved
 	}
 	return nil
 }
@@ -183,15 +193,21 @@ type rounds struct {
 func (r *rounds) report() {
 	maps.DeleteFunc(r.errs, func(address string, _ error) bool { return !r.sought[address] })
 	failed := Failures{Joins: maps.Clone(r.errs)}
+	resolved := map[string][]netip.AddrPort{}
 	for _, seed := range *r.seeds.Load() {
 		n := r.names[seed.text]
-		if n != nil && n.failed {
+		if n == nil {
+			continue
+		}
+		if n.failed {
 			failed.Lookups = append(failed.Lookups, seed.String())
 		}
-		if n != nil && !n.resolved {
+		if !n.resolved {
 			failed.Unresolved = append(failed.Unresolved, seed.String())
 		}
+		resolved[seed.String()] = append(resolved[seed.String()], n.found...)
 	}
+	r.resolved.Store(&resolved)
 	r.failed.Store(&failed)
 	r.missing.Store(new(slices.Sorted(maps.Keys(r.sought))))
 }
@@ -285,7 +301,9 @@ func (r *rounds) lookedUp(ctx context.Context, l lookup) {
 	l.found = slices.Compact(l.found)
 	n.busy = false
 	n.failed = l.err != nil
-	n.found = l.found[:min(len(l.found), maxAddresses)]
+	if !n.failed || len(l.found) > 0 { // a peer is still expected while its name cannot be looked up
+		n.found = l.found[:min(len(l.found), maxAddresses)]
+	}
 	n.resolved = n.resolved || !n.failed || len(n.found) > 0
 	if n.failed {
 		r.Meter.CountLookupError()

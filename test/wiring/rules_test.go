@@ -243,6 +243,10 @@ var rules = []rule{
 		"daemon/host.go", without("r.Removed = h.peers.RemovedURLs(listener)"),
 	},
 	{
+		"a decision names an added host that has not joined", "daemon.TestAHostThatWasAddedSinceTheLastReloadIsSilentUntilItIsRemoved",
+		"daemon/host.go", with("enforce.AddedHosts({{h.current.Load().config.Host}}", "nil"),
+	},
+	{
 		"a removed host refuses requests", "daemon.TestARemovedHostServesNobody",
 		"daemon/listener_factory.go", without("o.HostRemoved = f.host.peers.IsRemoved"),
 	},

@@ -13,7 +13,7 @@ import (
 // RemoveHost takes a host out of the installation, or undoes its removal, and reports which hosts have applied
 // that. own is this host's host file, and may be nil.
 func (e *Enforcer) RemoveHost(ctx context.Context, own *config.Host, host string, on bool) (done admin.HostRemoval, err error) {
-	added := addedHosts(own)
+	added := AddedHosts(own)
 	err = e.Decide(ctx, func() (err error) {
 		if done, err = e.Peers.Remove(host, on, added); err == nil {
 			e.Peers.Follow()
@@ -26,9 +26,9 @@ func (e *Enforcer) RemoveHost(ctx context.Context, own *config.Host, host string
 	return done, err
 }
 
-// addedHosts returns the peers in a host file. It reads the file again, because kuberelay hosts add
+// AddedHosts returns the peers in a host file. It reads the file again, because kuberelay hosts add
 // changes it without a reload.
-func addedHosts(own *config.Host) (added []peering.Added) {
+func AddedHosts(own *config.Host) (added []peering.Added) {
 	if own == nil {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 func TestHostsThatWereAddedSinceTheLastReloadCanBeRemoved(t *testing.T) {
 	loaded := &config.Host{Path: filepath.Join(t.TempDir(), "host.yaml"), Peers: []config.HostPeer{{Name: "b", Address: "192.0.2.2"}}}
 	want := []peering.Added{{Node: "b", Name: "b", Address: "192.0.2.2"}}
-	if diff := cmp.Diff(want, addedHosts(loaded)); diff != "" {
+	if diff := cmp.Diff(want, AddedHosts(loaded)); diff != "" {
 		t.Errorf("without a readable file (-want +got):\n%s", diff)
 	}
 	text := "name: a\naddress: 192.0.2.1\npeers: [{name: b, address: 192.0.2.2}, {name: c, address: 192.0.2.3}]\n"
@@ -22,7 +22,7 @@ func TestHostsThatWereAddedSinceTheLastReloadCanBeRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	want = append(want, peering.Added{Node: "c", Name: "c", Address: "192.0.2.3"})
-	if diff := cmp.Diff(want, addedHosts(loaded)); diff != "" {
+	if diff := cmp.Diff(want, AddedHosts(loaded)); diff != "" {
 		t.Errorf("after hosts add (-want +got):\n%s", diff)
 	}
 }

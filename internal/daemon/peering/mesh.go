@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -21,8 +22,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// Options are what a [Mesh] is built from. All fields but Listen and Moved are required. The funcs are
-// called without a lock held.
+// Options are what a [Mesh] is built from. All fields but Listen, Moved and Added are required. The funcs
+// are called without a lock held.
 type Options struct {
 	Log        *zap.Logger
 	Registerer prometheus.Registerer
@@ -39,6 +40,8 @@ type Options struct {
 	Granted func(request string) bool
 	// Moved gets the streams that clients have opened again on other hosts. It must not block.
 	Moved func(gossip.Moves)
+	// Added returns the hosts that an operator has added, even since the last reload.
+	Added func() []Added
 
 	// Listen opens the network on which the hosts reach each other; nil: sockets.
 	Listen gossip.Listen
@@ -84,6 +87,7 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 		OnJoin:   func() { m.decisions.onJoin() },
 		OnPeer:   func(p gossip.Peer) { m.directory.onPeer(p) },
 		OnMoves:  o.Moved,
+		Added:    o.addedNodes,
 	})
 	if err != nil {
 		return nil, withSubject(err)
@@ -106,6 +110,19 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 	m.directory.noteRemovals(g.Export())
 	g.Remember(m.store.Snapshot().Peers)
 	return m, nil
+}
+
+// addedNodes implements [gossip.Options.Added].
+func (o Options) addedNodes() map[string]netip.Addr {
+	if o.Added == nil {
+		return nil
+	}
+	nodes := make(map[string]netip.Addr)
+	for _, a := range o.Added() {
+		ip, _ := netip.ParseAddr(a.Address) // the host file was validated
+		nodes[a.Node] = ip.Unmap()
+	}
+	return nodes
 }
 
 // withSubject makes an error begin with "gossip", as some of that package's errors already do.

@@ -102,7 +102,7 @@ func endRemoval(ctx context.Context, file, name string) string {
 	client := admin.NewClient(socket)
 	defer client.Close()
 	if _, err := client.RestoreHost(ctx, name); err != nil {
-		return fmt.Sprintf("%s is still removed, so proxies will not use it (%v): run kuberelay hosts remove --undo %[1]s",
+		return fmt.Sprintf("%s is still removed, so it will serve nobody (%v): run kuberelay hosts remove --undo %[1]s",
 			name, err)
 	}
 	return name + " is no longer removed. If the earlier host of that name was stolen, remove it again and choose another name"

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// GrantStatus is an access request, either pending or in effect.
+// GrantStatus is an access request that is pending, in effect or suspended.
 type GrantStatus struct {
 	Request    string    `json:"request"` // its ID
 	Client     string    `json:"client"`  // the client, or CLIENT/PERSON
@@ -23,6 +23,7 @@ type GrantStatus struct {
 	For        string    `json:"for,omitempty"`  // the requested duration; absent once it is in effect
 	Approvals  int       `json:"approvals"`      // the number of approvals required
 	ApprovedBy []string  `json:"approvedBy,omitempty"`
+	Suspended  bool      `json:"suspended,omitempty"` // absent unless the access is suspended
 
 	// Hosts is what an approval or a denial has done on each host. It is set only in the response to those
 	// operations, and only with gossip.

@@ -45,6 +45,10 @@ type Status struct {
 	ShellsTotal  int                `json:"shellsTotal,omitempty"`  // including those that are not listed
 	Recording    *RecordingStatus   `json:"recording,omitempty"`    // absent without recording.directory
 
+	// Suspended access has a list of its own, because earlier releases would show it as active in Grants.
+
+	SuspendedGrants []GrantStatus `json:"suspendedGrants,omitempty"` // approved access that this host's configuration does not permit now; its cluster and policy may be empty
+
 	// Only a process with peers has the following.
 
 	Peers          []PeerStatus  `json:"peers"`

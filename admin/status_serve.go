@@ -115,16 +115,23 @@ func (s Status) tidyServe() Status {
 		c.RevokedUntil = c.RevokedUntil.UTC()
 		c.LastSeen = c.LastSeen.UTC()
 	}
-	s.Grants = append([]GrantStatus{}, s.Grants...)
-	for i := range s.Grants {
-		s.Grants[i].Since = s.Grants[i].Since.UTC()
-		s.Grants[i].Until = s.Grants[i].Until.UTC()
-	}
+	s.Grants = tidyGrants(s.Grants)
+	s.SuspendedGrants = tidyGrants(s.SuspendedGrants)
 	s.Credentials = append([]CredentialStatus{}, s.Credentials...)
 	for i := range s.Credentials {
 		s.Credentials[i].ExpiresAt = s.Credentials[i].ExpiresAt.UTC()
 	}
 	return s
+}
+
+// tidyGrants returns a copy that is not nil, with the times in UTC.
+func tidyGrants(grants []GrantStatus) []GrantStatus {
+	grants = append([]GrantStatus{}, grants...)
+	for i := range grants {
+		grants[i].Since = grants[i].Since.UTC()
+		grants[i].Until = grants[i].Until.UTC()
+	}
+	return grants
 }
 
 // byUsage orders clients: those with something in flight first, then revoked

@@ -30,8 +30,9 @@ func TestStatusOfServe(t *testing.T) {
 			{Request: "3fa9", Client: "ann", Cluster: "prod", Policy: "all", Reason: "why", Since: one, Until: one, For: "1h", Approvals: 2, ApprovedBy: []string{"bob"}},
 			{Request: "77ab", Client: "ben", Cluster: "prod", Policy: "all", Reason: "why", Until: one},
 		},
-		Audit:      &AuditStatus{Blocks: true, Error: "audit log /a: no space left on device"},
-		AdminError: "admin server on 127.0.0.1:9801: gone",
+		SuspendedGrants: []GrantStatus{{Request: "9c01", Client: "eve", Until: one, Suspended: true}},
+		Audit:           &AuditStatus{Blocks: true, Error: "audit log /a: no space left on device"},
+		AdminError:      "admin server on 127.0.0.1:9801: gone",
 	}
 	body, err := json.Marshal(s.tidy())
 	if err != nil {
@@ -47,7 +48,9 @@ func TestStatusOfServe(t *testing.T) {
 		`{"name":"absent","inFlight":0,"watches":0,"upgrades":0,"requests":0},{"name":"away","inFlight":0,"watches":0,"upgrades":0,"requests":0}],"clientsTotal":6,` +
 		`"credentials":[{"name":"kc","expiresAt":"2026-01-02T03:00:00Z"},{"name":"eks","error":"exec plugin: exit code 1"}],` +
 		`"grants":[{"request":"3fa9","client":"ann","cluster":"prod","policy":"all","reason":"why","since":"2026-01-02T03:00:00Z","until":"2026-01-02T03:00:00Z","for":"1h","approvals":2,"approvedBy":["bob"]},` +
-		`{"request":"77ab","client":"ben","cluster":"prod","policy":"all","reason":"why","until":"2026-01-02T03:00:00Z","approvals":0}],"audit":{"blocks":true,"error":"audit log /a: no space left on device"},"peers":[],"events":[]}`
+		`{"request":"77ab","client":"ben","cluster":"prod","policy":"all","reason":"why","until":"2026-01-02T03:00:00Z","approvals":0}],"audit":{"blocks":true,"error":"audit log /a: no space left on device"},` +
+		`"suspendedGrants":[{"request":"9c01","client":"eve","cluster":"","policy":"","reason":"","until":"2026-01-02T03:00:00Z",` +
+		`"approvals":0,"suspended":true}],"peers":[],"events":[]}`
 	if d := cmp.Diff(want, string(body)); d != "" {
 		t.Error(d)
 	}

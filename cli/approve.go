@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -22,9 +23,13 @@ func newRequests(s streams) *cobra.Command {
 	var a approver
 	cmd := &cobra.Command{
 		Use:   "requests",
-		Short: "List pending and active access requests",
+		Short: "List pending, active and suspended access requests",
 		Long: `List pending and active access requests on this host and its gossip peers. A
-pending request expires after one day.` + approverHelp,
+pending request expires after one day.
+
+Approved access is listed as SUSPENDED while this host's configuration does not
+permit it. It returns if the configuration does so again before it expires. To
+end it for good, run "kuberelay deny".` + approverHelp,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -36,7 +41,7 @@ pending request expires after one day.` + approverHelp,
 					return err
 				}
 				var b strings.Builder
-				writeTable(&b, grantHeading, grantRows(admin.Status{Grants: grants}, time.Now()))
+				writeTable(&b, grantHeading, grantRows(grants, time.Now()))
 				if _, approver := by.(byListener); approver && b.Len() == 0 {
 					b.WriteString("\nThere is no request or grant of which you are an approver.\n")
 				} else if b.Len() == 0 {
@@ -126,8 +131,8 @@ If the request is already active, the access ends within a second, and so do the
 watches and sessions that use it. The client keeps its other permissions. To
 remove those too, use "kuberelay revoke".
 
-You can also end access that a configuration change has suspended. The log and
-the events in "kuberelay status" have its ID.` + approverHelp,
+You can also end access that a configuration change has suspended, so that it
+does not return.` + approverHelp,
 		Example:               "COMMAND 3fa9c1d2e0 --reason='not during the freeze'",
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("REQUEST"),
@@ -171,9 +176,10 @@ func describeDenied(g admin.GrantStatus) string {
 
 // requestsOf returns completions for the access requests that satisfy can.
 func requestsOf(s admin.Status, args []string, can func(admin.GrantStatus) bool) (ids []string) {
-	for _, g := range s.Grants {
+	for _, g := range allGrants(s) {
 		if len(args) == 0 && can(g) {
-			ids = append(ids, g.Request+"\t"+message.OneLine(g.Client)+", "+message.OneLine(g.Policy))
+			policy := cmp.Or(g.Policy, "a grant that is no longer configured")
+			ids = append(ids, g.Request+"\t"+message.OneLine(g.Client)+", "+message.OneLine(policy))
 		}
 	}
 	return ids

@@ -85,7 +85,7 @@ type bySocket struct{ client *admin.Client }
 
 func (s bySocket) requests(ctx context.Context) ([]admin.GrantStatus, error) {
 	status, err := s.client.Status(ctx)
-	return status.Grants, err
+	return allGrants(status), err
 }
 
 func (s bySocket) decide(ctx context.Context, a admission.Approval) (admin.GrantStatus, error) {
@@ -100,7 +100,7 @@ type byListener struct{ client *endpointClient }
 func (l byListener) requests(ctx context.Context) (all []admin.GrantStatus, err error) {
 	var list admission.RequestList
 	err = l.client.do(ctx, http.MethodGet, nil, &list)
-	for _, r := range list.Requests {
+	for _, r := range slices.Concat(list.Requests, list.Suspended) {
 		all = append(all, admin.GrantStatus(r))
 	}
 	return all, err

@@ -66,7 +66,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	writeTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
 	writeTable(&b, "REVOKED\tCOVERS", summarized(coverRows(s), "credentials are recorded", wide))
 	writeTable(&b, "SHELL\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", sessionRows(s, now, wide))
-	writeTable(&b, grantHeading, summarized(grantRows(s, now), "access requests", wide))
+	writeTable(&b, grantHeading, summarized(grantRows(allGrants(s), now), "access requests", wide))
 	if wide {
 		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP\tADDRESS\tADMIN\tKEYS\tIN-FLIGHT\tSTREAMS",
 			widePeerRows(s, now))
@@ -312,11 +312,17 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 
 const grantHeading = "REQUEST\tCLIENT\tCLUSTER\tGRANT\tSTATE\tAPPROVED BY\tREASON"
 
-// grantRows lists the pending and active access requests.
-func grantRows(s admin.Status, now time.Time) (rows [][]any) {
-	for _, g := range s.Grants {
+// allGrants returns the pending and active access requests, and then the suspended ones.
+func allGrants(s admin.Status) []admin.GrantStatus { return slices.Concat(s.Grants, s.SuspendedGrants) }
+
+// grantRows lists access requests.
+func grantRows(grants []admin.GrantStatus, now time.Time) (rows [][]any) {
+	for _, g := range grants {
 		state := duration.HumanDuration(max(g.Until.Sub(now), 0)) + " left"
-		if g.Waits() {
+		switch {
+		case g.Suspended:
+			state = "SUSPENDED, " + state
+		case g.Waits():
 			state = fmt.Sprintf("WAITS, %s, %d of %s", g.For, len(g.ApprovedBy), message.Count(g.Approvals, "approval"))
 		}
 		rows = append(rows, []any{g.Request, g.Client, g.Cluster, g.Policy, state, strings.Join(g.ApprovedBy, ", "), g.Reason})

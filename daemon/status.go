@@ -156,7 +156,7 @@ func (r *statusReporter) report() admin.Status {
 	}
 	s.Relay = r.host.relay.Status()
 	s.WebhookError = r.decisions.webhook.Trouble()
-	s.Grants = r.decisions.grants.Status()
+	s.Grants, s.SuspendedGrants = r.decisions.grants.StatusWithSuspended()
 	running, _ := shells()
 	s.Shells = running.Shells
 	s.Recording = running.Recording

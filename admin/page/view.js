@@ -159,9 +159,9 @@ function shells(s, now) {
 
 function grants(s, now) {
   list('grants', 'Access requests', ['Client', 'Cluster', 'Grant', 'State', 'Approved by', 'Reason', 'Request'],
-    s.grants.map(g => [g.request, { cls: 'id', text: g.client }, g.cluster, g.policy,
+    [...s.grants, ...s.suspendedGrants ?? []].map(g => [g.request, { cls: 'id', text: g.client }, g.cluster || '–', g.policy || '–',
       g.for ? [label('warn', '?', 'waits'), small(`for ${g.for}, ${(g.approvedBy ?? []).length} of ${words.plural(g.approvals, 'approval')}`)]
-        : [label('good', '✓', 'granted'), ' ', { tag: 'time', text: `${words.span((Date.parse(g.until) - now) / 1000)} left`, attrs: { datetime: g.until, title: g.until } }],
+        : [g.suspended ? label('warn', '‖', 'suspended') : label('good', '✓', 'granted'), ' ', { tag: 'time', text: `${words.span((Date.parse(g.until) - now) / 1000)} left`, attrs: { datetime: g.until, title: g.until } }],
       (g.approvedBy ?? []).join(', ') || '–', g.reason, { tag: 'code', text: g.request }]));
 }
 

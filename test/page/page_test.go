@@ -137,6 +137,18 @@ func TestThePageNamesStuckParts(t *testing.T) {
 	p.screenshot("hangs")
 }
 
+func TestThePageShowsSuspendedAccess(t *testing.T) {
+	s := calm()
+	s.SuspendedGrants = []admin.GrantStatus{
+		{Request: "9c01d7e2aa", Client: "eve", Reason: "ticket", Until: time.Now().Add(time.Hour), Suspended: true},
+	}
+	p := chromium.open(t, startRelay(t, s).base, desk)
+	p.await(shown)
+	if got := p.text("#grants"); !strings.Contains(got, "eve – – ‖ suspended") || !strings.Contains(got, "9c01d7e2aa") {
+		t.Errorf("the access requests are %q", got)
+	}
+}
+
 func TestThePageIsLive(t *testing.T) {
 	r := startRelay(t, calm())
 	p := chromium.open(t, r.base, desk)

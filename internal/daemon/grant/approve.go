@@ -36,13 +36,13 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 	for again := true; again; {
 		var approvedBy []string
 		var earlier []Approver // looked up before the lock is taken, as the user database may be slow
-		if g, err := byID(s.all(), id); err == nil {
+		if g, err := byID(s.withSuspended(), id); err == nil {
 			approvedBy = g.ApprovedBy
 			earlier = s.approversOf(g).resolve(ctx, s.o.Users, g.ApprovedBy)
 		}
 		again = false
 		err = s.o.Decide(ctx, func() error {
-			g, err := byID(s.all(), id)
+			g, err := byID(s.withSuspended(), id)
 			if err != nil {
 				return err
 			}
@@ -73,6 +73,10 @@ func (s *Service) confirmed(ctx context.Context, target string, status admin.Gra
 
 // checkApproval returns an error if an approval must be rejected. earlier are the approvers named in g.ApprovedBy.
 func (s *Service) checkApproval(g *Grant, needs int, by Approver, earlier []Approver) error {
+	if g.State == Suspended {
+		return fmt.Errorf("request %s is suspended, because the configuration does not permit it: deny it, or have %s make a new request",
+			g.ID, g.Client)
+	}
 	if g.State == Active {
 		return fmt.Errorf("request %s is already approved: %s has %s until %s",
 			g.ID, g.Client, g.Policy, g.Until.UTC().Format(time.RFC3339))

@@ -72,7 +72,9 @@ func (l *ledger) grants(s decision.State, offered offers, now moment) (all []Gra
 	}
 	l.ends = ends
 	l.names = names
-	slices.SortStableFunc(all, func(a, b Grant) int { return a.Since.Compare(b.Since) })
+	oldestFirst := func(a, b Grant) int { return a.Since.Compare(b.Since) }
+	slices.SortStableFunc(all, oldestFirst)
+	slices.SortStableFunc(l.unpermitted, oldestFirst)
 	return all
 }
 

@@ -42,7 +42,7 @@ func (s *Service) clientView(client string, t terms) admission.GrantState {
 // Requests implements [admission.Approving].
 func (s *Service) Requests(by *identify.Identity) (list []admission.RequestState) {
 	caller := callerOf(s.directory(), by)
-	for _, g := range s.all() {
+	for _, g := range s.withSuspended() {
 		if _, listed := s.approversOf(&g).entry(caller); listed {
 			list = append(list, admission.RequestState(s.operatorView(g)))
 		}
@@ -52,12 +52,20 @@ func (s *Service) Requests(by *identify.Identity) (list []admission.RequestState
 
 // Status lists the pending and active grants for operators, oldest first.
 func (s *Service) Status() []admin.GrantStatus {
-	all := s.all()
-	list := make([]admin.GrantStatus, 0, len(all))
-	for _, g := range all {
-		list = append(list, s.operatorView(g))
+	current, _ := s.StatusWithSuspended()
+	return current
+}
+
+// StatusWithSuspended is like [Service.Status], and also lists the grants that are suspended at the same moment.
+func (s *Service) StatusWithSuspended() (current, suspended []admin.GrantStatus) {
+	for _, g := range s.withSuspended() {
+		if g.State == Suspended {
+			suspended = append(suspended, s.operatorView(g))
+		} else {
+			current = append(current, s.operatorView(g))
+		}
 	}
-	return list
+	return current, suspended
 }
 
 // operatorView returns a grant as operators and approvers see it.
@@ -65,7 +73,7 @@ func (s *Service) operatorView(g Grant) admin.GrantStatus {
 	t, _ := s.offers().find(g.GrantName)
 	view := admin.GrantStatus{
 		Request: g.ID, Client: g.Client, Cluster: g.Cluster, Policy: g.Policy, Reason: g.Reason,
-		Since: g.Since, Until: g.Until, Approvals: t.Approvals, ApprovedBy: g.ApprovedBy,
+		Since: g.Since, Until: g.Until, Approvals: t.Approvals, ApprovedBy: g.ApprovedBy, Suspended: g.State == Suspended,
 	}
 	if g.State == Pending {
 		view.For = message.Duration(g.Wanted)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
@@ -39,10 +40,32 @@ func (h *host) suspend(edit func(*config.Client)) string {
 	if h.has("dev/ann", "all") || len(h.Status()) > 0 {
 		h.t.Error("the suspended grant is in effect")
 	}
+	h.wantSuspended(id)
 	if !h.store.Snapshot().SameDecisions(stored) {
 		h.t.Error("the suspension is stored, and would reach the peers")
 	}
 	return id
+}
+
+// wantSuspended wants operators to see exactly the grants with the IDs as suspended.
+func (h *host) wantSuspended(ids ...string) {
+	h.t.Helper()
+	_, suspended := h.StatusWithSuspended()
+	if !slices.EqualFunc(suspended, ids, func(g admin.GrantStatus, id string) bool { return g.Suspended && g.Request == id }) {
+		h.t.Errorf("suspended are %+v, want %q", suspended, ids)
+	}
+}
+
+func TestSuspendedGrantsAreListedOldestFirst(t *testing.T) {
+	withHost(t, 0, func(h *host) {
+		var ids []string
+		for _, person := range []string{"dev/cy", "dev/ann", "dev/dan", "dev/ben"} {
+			ids = append(ids, h.request(person, "all"))
+			pass(time.Second)
+		}
+		h.reload(removeGrant)
+		h.wantSuspended(ids...)
+	})
 }
 
 func TestAReloadOnlySuspendsAGrant(t *testing.T) {
@@ -53,9 +76,10 @@ func TestAReloadOnlySuspendsAGrant(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withHost(t, 0, func(h *host) {
 				id := h.suspend(edit)
-				wantError(h.t, h.approve(id, "bob"), "there is no request")
+				wantError(h.t, h.approve(id, "bob"), "is suspended")
 				h.reload(rollBack)
 				h.wantStep(Active, "has all")
+				h.wantSuspended()
 				if !h.has("dev/ann", "all") {
 					h.t.Error("the grant has not returned")
 				}
@@ -92,6 +116,7 @@ func TestASuspendedGrantEndsLikeAnActiveOne(t *testing.T) {
 			withHost(t, 0, func(h *host) {
 				c.end(h, h.suspend(c.edit))
 				h.wantStep(Ended, "no longer has all")
+				h.wantSuspended()
 				h.reload(rollBack)
 				if h.has("dev/ann", "all") {
 					h.t.Error("the grant has returned")
@@ -118,6 +143,7 @@ func TestAGrantThatWasRemovedBeforeTheStartCanBeDenied(t *testing.T) {
 	removeGrant(&h.cfg.Clients[1])
 	h.restart()
 	h.wantReports(Suspended)
+	h.wantSuspended(id)
 	_, err := h.Deny(t.Context(), id, "")
 	must(t, err)
 	if got, want := h.textOf(<-h.reports), "no longer has the access of request "+id; got != want {

@@ -38,6 +38,7 @@ type RequestState struct {
 	For        string    `json:"for,omitempty"`  // the requested duration; absent once the grant is in effect
 	Approvals  int       `json:"approvals"`      // how many approvals the request needs
 	ApprovedBy []string  `json:"approvedBy,omitempty"`
+	Suspended  bool      `json:"suspended,omitempty"` // it is approved, but this host's configuration does not permit it
 
 	// Hosts is the decision's result on each host. It is set only in the response to a POST, and only if
 	// gossip is enabled.
@@ -46,12 +47,26 @@ type RequestState struct {
 
 // RequestList is the response to a GET of [ApprovalsPath].
 type RequestList struct {
-	Requests []RequestState `json:"requests"`
+	Requests []RequestState `json:"requests"` // pending and active
+	// Suspended is a list of its own, because earlier releases would show its elements as active.
+	Suspended []RequestState `json:"suspended,omitempty"`
+}
+
+func requestListOf(all []RequestState) RequestList {
+	list := RequestList{Requests: []RequestState{}}
+	for _, r := range all {
+		if r.Suspended {
+			list.Suspended = append(list.Suspended, r)
+		} else {
+			list.Requests = append(list.Requests, r)
+		}
+	}
+	return list
 }
 
 // Approving applies approvers' decisions. Its errors are shown to the client.
 type Approving interface {
-	// Requests returns the requests and grants that an approver may decide about.
+	// Requests returns the requests and grants that an approver may decide about, including suspended ones.
 	Requests(by *identify.Identity) []RequestState
 	// Decide records a decision. An error that is a [*GrantError] has its own code.
 	Decide(ctx context.Context, by *identify.Identity, a Approval) (RequestState, error)
@@ -68,7 +83,7 @@ func (in *incoming) approvals() {
 	defer client.Limiter.Done(limit.Short)
 	if in.r.Method == http.MethodGet {
 		if in.audit(answer.Status{Code: http.StatusOK}) {
-			in.reply(RequestList{append([]RequestState{}, approving.Requests(in.identity)...)})
+			in.reply(requestListOf(approving.Requests(in.identity)))
 		}
 		return
 	}

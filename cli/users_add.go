@@ -30,6 +30,9 @@ To give any user a further cluster, repeat the command with --cluster, and
 without --auth. The user's kubeconfig stays the same if that cluster was there
 when it was written.
 
+The user's exec sessions are recorded if any permanent grant for that cluster
+has "record: true".
+
 By default, kuberelay impersonates the user. The command prints the RBAC roles
 that this needs, for a cluster administrator to apply.
 
@@ -200,6 +203,9 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, kubeconfig *userKubeconf
 	if o.Replace {
 		text = fmt.Sprintf("Replaced the credential of %s for the cluster %s. The policy is %s.\n",
 			r.Name, r.Cluster, r.Policy)
+	}
+	if r.Record {
+		text += fmt.Sprintf("The exec sessions of %s are recorded.\n", r.Name)
 	}
 	var steps []string
 	if r.Stored != nil {

@@ -231,17 +231,17 @@ func (a *addition) addGrant() error {
 		}
 		impersonate = fmt.Sprintf("impersonate: {user: %q}, ", a.Name)
 	}
-	grant := fmt.Sprintf("{cluster: %q, credential: %q, %spolicy: %q}", a.Cluster, a.Credential, impersonate, a.Policy)
+	grant := literal(fmt.Sprintf("{cluster: %q, credential: %q, %spolicy: %q}", a.Cluster, a.Credential, impersonate, a.Policy))
+	a.inheritRecording(grant)
 	if clients := a.root.list("clients"); a.client >= 0 {
-		clients.item(a.client).list("grants").add(grant)
+		clients.item(a.client).list("grants").addNode(grant)
 	} else {
-		clients.add(fmt.Sprintf("name: %q\n%s\ngrants: [%s]", a.Client, a.newMatch(), grant))
+		client := literal(fmt.Sprintf("name: %q\n%s\ngrants: []", a.Client, a.newMatch()))
+		client.field("grants").addNode(grant)
+		clients.addNode(client)
 	}
 	if a.client < 0 && a.Unix {
 		a.Warnings = append(a.Warnings, approverWarnings(a.old, a.Name)...)
-	}
-	if anyGrant(a.old, func(g config.Grant) bool { return a.isOrdinary(g) && g.Record }) {
-		a.warn("other clients' exec sessions are recorded, but not those of %s: add record: true to the new grant", a.Name)
 	}
 	return a.ensurePolicy(a.Policy)
 }

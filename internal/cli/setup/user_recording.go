@@ -1,0 +1,41 @@
+package setup
+
+// inheritRecording makes a new grant record exec sessions if any ordinary grant of its cluster does. The grant also
+// gets the first of their notices, so that the user is not recorded unawares while others are told.
+func (a *addition) inheritRecording(grant node) {
+	var notice node // as it is written, since it may have a placeholder such as {host}
+	notices := make(map[string]bool)
+	unrecorded := false
+	for i := range a.old.Clients {
+		for j, g := range a.old.Clients[i].Grants {
+			if !a.isOrdinary(g) {
+				continue
+			}
+			if !g.Record {
+				unrecorded = true
+				continue
+			}
+			a.Record = true
+			notices[g.RecordNotice] = true
+			if a.RecordNotice == "" && g.RecordNotice != "" {
+				a.RecordNotice = g.RecordNotice
+				notice = a.root.field("clients").item(i).field("grants").item(j).field("recordNotice")
+			}
+		}
+	}
+	if !a.Record {
+		return
+	}
+	grant.set("record", "true")
+	if notice.Node != nil {
+		grant.put("recordNotice", notice.clone())
+	}
+	if unrecorded {
+		a.warn("only some grants for the cluster %s record exec sessions, and the new one does: "+
+			"if %s is exempt, remove record and any recordNotice from that grant in %s", a.Cluster, a.Name, a.path)
+	}
+	if len(notices) > 1 {
+		a.warn("the grants for the cluster %s differ in recordNotice, and %s gets %q: to change that, edit the new grant in %s",
+			a.Cluster, a.Name, a.RecordNotice, a.path)
+	}
+}

@@ -44,14 +44,14 @@ Only the credential is taken from that kubeconfig. The files that it refers to
 are opened as the user NAME, and so is the kubeconfig, unless only root controls
 its path. For a user without a Unix account, it must refer to no files. Exec
 plugins, auth providers, impersonation fields and kubeconfigs of other clusters
-are refused.
+are refused. So is, with --replace, a credential that the cluster knows under
+another user name than the stored one, unless you pass --same-person.
 
 A new user is refused while an earlier certificate with that name could still
 work. Revoke that certificate, or pass --same-person.`
 
 func newUsersAdd(s streams) *cobra.Command {
 	var o setup.UserOptions
-	var samePerson bool
 	var kubeconfig userKubeconfig
 	cmd := &cobra.Command{
 		Use:   "add NAME [--auth=KIND --write-kubeconfig=FILE] [options]",
@@ -84,7 +84,7 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 			}
 			o.Auth = setup.Auth(kubeconfig.auth)
 			o.TokenSHA256 = kubeconfig.tokenSHA256
-			return addUser(cmd, s, o, &kubeconfig, samePerson)
+			return addUser(cmd, s, o, &kubeconfig)
 		},
 	}
 	kubeconfig.addFlags(cmd, "How a new user on another machine authenticates: certificate, or token for a program. Default: as a Unix user.")
@@ -96,8 +96,8 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 	fs.StringVar(&o.Context, "context", "", "Name of that kubeconfig's context. Default: the current one.")
 	fs.BoolVar(&o.Replace, "replace", false, "If true, renew the user's stored credential, and keep the policy "+
 		"unless --policy is given.")
-	fs.BoolVar(&samePerson, "same-person", false, "If true, NAME is the person who had that name before, "+
-		"so their certificates may work again.")
+	fs.BoolVar(&o.SamePerson, "same-person", false, "If true, NAME is the person who had that name before, "+
+		"so their certificates may work again. With --replace, accept a credential that the cluster knows under another user name.")
 	fs.StringVar(&o.Policy, "policy", "", "Policy for the user: read-only, everything, or one of the configuration. "+
 		"Default: everything with --credential-from, so that the cluster's RBAC decides; "+
 		"otherwise the policy that all impersonated users have, or else read-only. A person does not get a policy that only programs have.")
@@ -137,7 +137,7 @@ func checkUserFlags(cmd *cobra.Command, o setup.UserOptions, kubeconfig *userKub
 	return nil
 }
 
-func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *userKubeconfig, samePerson bool) error {
+func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *userKubeconfig) error {
 	restore, err := logErrorsOnly(s)
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *use
 	o.Issue = func(r *setup.AddedUser) (string, error) {
 		return kubeconfig.write(ctx, r.Configuration, r.Config, r.Client, o.Auth)
 	}
-	if !samePerson && o.Auth != setup.AuthToken { // a token's client matches no certificate
+	if !o.SamePerson && o.Auth != setup.AuthToken { // a token's client matches no certificate
 		o.CheckNewClient = func(r *setup.AddedUser) error { return checkEarlierCertificates(ctx, r) }
 	}
 	r, err := setup.AddUser(ctx, o)

@@ -23,6 +23,15 @@ func credentialFrom(t *testing.T, cluster *fakeapi.Server, user string) string {
 	return " --credential-from=" + path
 }
 
+func TestAUserBecomesAnotherClusterUserOnlyOnPurpose(t *testing.T) {
+	prod := fakeapi.New(t, fakeapi.Options{UID: "prod"})
+	h := released{version: "v0.6.0", dir: "testdata/v0.6.0"}.install(t, prod)
+	h.expect(0, "Added ann", "users add ann --same-person --policy=read-only"+credentialFrom(t, prod, "ann"))
+	replace := "users add ann --replace" + credentialFrom(t, prod, "corp:ann")
+	h.expect(1, `"corp:ann".*"ann".*nothing was changed.*--same-person`, replace)
+	h.expect(0, `(?s)another user, "ann".*The policy is read-only.*"corp:ann"`, replace+" --same-person")
+}
+
 func TestAUserWithTheirOwnCredentialIsRecordedLikeTheOthers(t *testing.T) {
 	prod := fakeapi.New(t, fakeapi.Options{UID: "prod"})
 	h := released{version: "v0.6.0", dir: "testdata/v0.6.0"}.install(t, prod)

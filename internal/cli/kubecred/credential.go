@@ -77,8 +77,11 @@ func (c *Credential) SameUser(other *Credential) bool {
 	if c.Equal(other) {
 		return true
 	}
-	return c.User == other.User && c.User != unknownUser
+	return c.User == other.User && c.HasUser()
 }
+
+// HasUser reports whether the cluster has reported a user name for the credential.
+func (c *Credential) HasUser() bool { return c.User != unknownUser }
 
 // String describes the credential, as in: a token of the user "ann", with no known expiry.
 func (c *Credential) String() string {

@@ -31,6 +31,8 @@ type UserOptions struct {
 	CredentialFrom, Context string
 	// Replace renews a stored credential.
 	Replace bool
+	// SamePerson lets Replace store the credential of another of the cluster's users.
+	SamePerson bool
 	// ClusterRole is what PrintRoles binds the user to; "": nothing.
 	ClusterRole string
 	// PrintRoles is called for an impersonated user. If it fails, nothing is changed.

@@ -24,18 +24,18 @@ func (a *addition) store(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--credential-from=%s: %w", a.options.CredentialFrom, err)
 	}
+	previous := kubecred.Load(a.File)
+	if err := a.checkSameUser(previous); err != nil {
+		return err
+	}
 	for _, other := range Users(a.old) {
 		if other.Cluster != a.Cluster || other.Stored == nil {
 			continue
 		}
-		switch {
-		case other.File != a.File && other.Stored.SameUser(a.Stored):
+		if other.File != a.File && other.Stored.SameUser(a.Stored) {
 			a.warn("the credential of %s is of the same user, so the cluster cannot tell the two apart", other.Name)
-		case other.File == a.File && other.Stored.User != a.Stored.User:
-			a.warn("the previous credential was of another user, %q", other.Stored.User)
 		}
 	}
-	previous := kubecred.Load(a.File)
 	health := healthCredential(a.cluster)
 	if previous != nil && health != nil && health.Equal(previous) && !health.Equal(a.Stored) {
 		text, err := a.Stored.EncodeForHealthChecks(a.Cluster, server)
@@ -53,6 +53,24 @@ func (a *addition) store(ctx context.Context) error {
 	file := bundleFile{Name: filepath.Base(a.File), Secret: true, Content: updatedKubeconfig(a.File, text)}
 	a.files = append(a.files, a.disk.put(filepath.Dir(a.File), file)...)
 	return a.disk.failure()
+}
+
+// checkSameUser refuses a renewal after which the cluster would take the user for somebody else. previous is nil if
+// no credential is stored.
+func (a *addition) checkSameUser(previous *kubecred.Credential) error {
+	switch {
+	case previous == nil, previous.User == a.Stored.User, previous.Equal(a.Stored):
+		return nil
+	case !previous.HasUser(), !a.Stored.HasUser():
+		a.warn("cannot tell whether the previous credential was of the same user, because the cluster has named only one of the two")
+		return nil
+	case a.options.SamePerson:
+		a.warn("the previous credential was of another user, %q", previous.User)
+		return nil
+	}
+	return fmt.Errorf("--credential-from=%s has a credential of the user %q, but the cluster knows %s as %q, so nothing was changed: "+
+		"pass the kubeconfig of %[3]s, or add --same-person if %[3]s is to be %[2]q from now on",
+		a.options.CredentialFrom, a.Stored.User, a.Name, previous.User)
 }
 
 // verify reads the user's credential, and tries it at the cluster's server, which it returns. Nothing is

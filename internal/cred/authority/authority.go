@@ -116,6 +116,9 @@ func Load(dir string) (*Authority, error) {
 // Pair returns the content of the CA's own files.
 func (a *Authority) Pair() Pair { return Pair{encodeCertificate(a.certificate.Raw), encodeKey(a.key)} }
 
+// Certificate returns the CA's certificate, which must not be modified.
+func (a *Authority) Certificate() *x509.Certificate { return a.certificate }
+
 // Expires returns when the CA expires. None of its certificates lasts longer.
 func (a *Authority) Expires() time.Time { return a.certificate.NotAfter }
 
@@ -156,7 +159,12 @@ func RelayURI(node string) *url.URL { return &url.URL{Scheme: "kuberelay", Opaqu
 
 // Client issues a client's certificate.
 func (a *Authority) Client(commonName string, lifetime time.Duration) (Pair, error) {
-	return a.issue(&x509.Certificate{
+	return a.ClientFrom(time.Time{}, commonName, lifetime)
+}
+
+// ClientFrom is like [Authority.Client], but the certificate's validity begins no earlier than start.
+func (a *Authority) ClientFrom(start time.Time, commonName string, lifetime time.Duration) (Pair, error) {
+	return a.issueFrom(start, &x509.Certificate{
 		Subject:     pkix.Name{CommonName: commonName},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, lifetime)
@@ -171,7 +179,7 @@ func (a *Authority) Renew(old *x509.Certificate, lifetime time.Duration) ([]byte
 		role.URIs = nil
 		role.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	}
-	return a.sign(&role, old.PublicKey, lifetime)
+	return a.sign(time.Time{}, &role, old.PublicKey, lifetime)
 }
 
 // Reissue issues a certificate with the names and role of an old one, and a new key. The caller
@@ -181,26 +189,38 @@ func (a *Authority) Reissue(old *x509.Certificate, lifetime time.Duration) (Pair
 }
 
 func (a *Authority) issue(role *x509.Certificate, lifetime time.Duration) (Pair, error) {
+	return a.issueFrom(time.Time{}, role, lifetime)
+}
+
+func (a *Authority) issueFrom(start time.Time, role *x509.Certificate, lifetime time.Duration) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return Pair{}, err
 	}
-	chain, err := a.sign(role, key.Public(), lifetime)
+	chain, err := a.sign(start, role, key.Public(), lifetime)
 	// Use the SEC 1 form, as kubeadm does: Java's Fabric8 client assumes that every PKCS #8 key is RSA.
 	der, _ := x509.MarshalECPrivateKey(key) // supports this curve
 	return Pair{chain, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})}, err
 }
 
+// Start returns when the validity of a certificate begins that is issued at a time, unless it must begin later.
+func Start(issued, earliest time.Time) time.Time {
+	if start := issued.Add(-backdate).Truncate(time.Second); start.After(earliest) {
+		return start
+	}
+	return earliest
+}
+
 // sign returns a certificate with the names and uses of role, followed by the CA's own.
 // kuberelay kubeconfig finds the CA at the end of a listener's chain.
-func (a *Authority) sign(role *x509.Certificate, key crypto.PublicKey, lifetime time.Duration) ([]byte, error) {
+func (a *Authority) sign(earliest time.Time, role *x509.Certificate, key crypto.PublicKey, lifetime time.Duration) ([]byte, error) {
 	now := time.Now()
 	if !now.Before(a.Expires()) {
 		return nil, fmt.Errorf("the installation's CA expired on %s", a.Expires().UTC().Format(time.DateOnly))
 	}
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		Subject: role.Subject, DNSNames: role.DNSNames, IPAddresses: role.IPAddresses, URIs: role.URIs,
-		NotBefore: now.Add(-backdate), NotAfter: now.Add(min(lifetime, a.Expires().Sub(now))),
+		NotBefore: Start(now, earliest), NotAfter: now.Add(min(lifetime, a.Expires().Sub(now))),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: role.ExtKeyUsage, BasicConstraintsValid: true,
 	}, a.certificate, key, a.key)
 	if err != nil {

@@ -1,10 +1,12 @@
 package revocable
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -18,15 +20,21 @@ import (
 //	unixUser:NAME
 //	idToken:ISSUER#CLAIM=VALUE
 //	idToken:ISSUER#CLAIM=VALUE#AUDIENCE
+//	subject:ISSUER#SUBJECT
+//	subject:ISSUER#SUBJECT#AUDIENCE
+//	uid:NUMBER
+//	uid:NUMBER#CLIENT
 //	client:NAME
 //	owner:NAME
+//	match:HASH
+//	settled
 //	complete
 //
 // The parts in capitals are percent-encoded where necessary. Any other word is kept and has no effect, because a
 // later release may have written it.
 type Record string
 
-// complete follows the entries. It is the first word that a record loses if it is too long for gossip.
+// complete follows the entries from the configuration. A record that is too long for gossip loses it before those.
 const complete = "complete"
 
 // Source is the kind of credential that an [Entry] describes.
@@ -40,23 +48,55 @@ const (
 	FromIDToken     Source = "idToken"
 )
 
+// The sources of the entries that a host learns by itself, and not from the configuration.
+const (
+	// FromSubject is the subject of the ID tokens that had a recorded address.
+	FromSubject Source = "subject"
+	// FromUID is the uid that a recorded Unix user had.
+	FromUID Source = "uid"
+)
+
+// IsLearned reports whether an entry has the source [FromSubject] or [FromUID].
+func IsLearned(e Entry) bool { return e.Source == FromSubject || e.Source == FromUID }
+
 // Entry is one individual's credential in a [Record].
 type Entry struct {
 	Source Source
-	// Name is a token's fingerprint, a common name, a Unix user's name, or the value of Claim.
+	// Name is a token's fingerprint, a common name, a Unix user's name or uid, a subject, or the value of Claim.
 	Name string
 	// These are only for ID tokens. An empty Audience stands for all.
 	Issuer, Claim, Audience string
+	// Client limits a uid to the client that matches it by number. Empty stands for all clients.
+	Client string
+}
+
+// UIDEntry returns the entry of a uid. client may be empty.
+func UIDEntry(uid uint32, client string) Entry {
+	return Entry{Source: FromUID, Name: strconv.FormatUint(uint64(uid), 10), Client: client}
+}
+
+// Accounts returns the names of a record's Unix users.
+func Accounts(r Record) (names []string) {
+	for _, e := range r.Entries() {
+		if e.Source == FromUnixUser {
+			names = append(names, e.Name)
+		}
+	}
+	return names
 }
 
 // String returns the entry's word.
 func (e Entry) String() string {
-	if e.Source != FromIDToken {
-		return string(e.Source) + ":" + escape(e.Name)
+	word := string(e.Source) + ":"
+	if e.Source == FromIDToken || e.Source == FromSubject {
+		word += escape(e.Issuer) + "#"
 	}
-	word := fmt.Sprintf("%s:%s#%s=%s", e.Source, escape(e.Issuer), escape(e.Claim), escape(e.Name))
-	if e.Audience != "" {
-		word += "#" + escape(e.Audience)
+	if e.Source == FromIDToken {
+		word += escape(e.Claim) + "="
+	}
+	word += escape(e.Name)
+	if scope := cmp.Or(e.Audience, e.Client); scope != "" {
+		word += "#" + escape(scope)
 	}
 	return word
 }
@@ -87,10 +127,15 @@ func parseEntry(word string) (e Entry, ok bool) {
 		e.Issuer, rest, _ = strings.Cut(rest, "#")
 		rest, e.Audience, _ = strings.Cut(rest, "#")
 		e.Claim, e.Name, _ = strings.Cut(rest, "=")
+	case FromSubject:
+		e.Issuer, rest, _ = strings.Cut(rest, "#")
+		e.Name, e.Audience, _ = strings.Cut(rest, "#")
+	case FromUID:
+		e.Name, e.Client, _ = strings.Cut(rest, "#")
 	default:
 		return Entry{}, false
 	}
-	for _, part := range []*string{&e.Name, &e.Issuer, &e.Claim, &e.Audience} {
+	for _, part := range []*string{&e.Name, &e.Issuer, &e.Claim, &e.Audience, &e.Client} {
 		var err error
 		if *part, err = url.PathUnescape(*part); err != nil {
 			return Entry{}, false
@@ -146,10 +191,10 @@ func (r Record) With(entries ...Entry) Record {
 	return r.Merge(RecordOf(words...))
 }
 
-// clientWord begins a word with a later name of a revoked person's client.
+// clientWord begins a word with a later name of a revoked client, or of a revoked person's client.
 const clientWord = "client:"
 
-// WithClient records that the client of a revoked person has been renamed.
+// WithClient records that a revoked client, or the client of a revoked person, has been renamed.
 func (r Record) WithClient(name string) Record { return r.Merge(Record(clientWord + escape(name))) }
 
 // Clients returns the names that a revoked person's client has in a configuration: those that were passed to

@@ -19,6 +19,7 @@ type HostEffect struct {
 
 	Unsaved  bool `json:"unsaved,omitempty"`  // it could not write the decision to its state file
 	Mistimed bool `json:"mistimed,omitempty"` // the decision has no effect there, because of a wrong clock
+	Outdated bool `json:"outdated,omitempty"` // it runs v0.15.0 or earlier: see [Revoked].FollowsPeople
 
 	Similar string `json:"similar,omitempty"` // as in [Revoked]
 }

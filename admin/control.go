@@ -33,6 +33,10 @@ type ControlOptions struct {
 	// unchanged. May be nil.
 	NameOfToken func(string) string
 
+	// UserOfToken returns [RevokeOrder].UnixUser for text that may be a token. An error refuses the revocation. May be
+	// nil.
+	UserOfToken func(string) (string, error)
+
 	// Scrub removes secrets from an operator's input. The default removes secrets of known formats.
 	Scrub func(string) string
 
@@ -60,6 +64,9 @@ func NewControl(o ControlOptions) (*Control, error) {
 	}
 	if o.NameOfToken == nil {
 		o.NameOfToken = func(text string) string { return text }
+	}
+	if o.UserOfToken == nil {
+		o.UserOfToken = func(string) (string, error) { return "", nil }
 	}
 	if o.Scrub == nil {
 		o.Scrub = secret.Scrub

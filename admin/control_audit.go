@@ -18,7 +18,7 @@ import (
 // socket, done or refused.
 type Operated struct {
 	ID        string // of the request, for the audit log
-	Name      string // reload, compare, drain, undrain, revoke, unrevoke, approve, deny, remove-host, restore-host, drain-host, undrain-host, log-level, sessions/ACTION
+	Name      string // reload, compare, drain, undrain, revoke, unrevoke, check-names, approve, deny, remove-host, restore-host, drain-host, undrain-host, log-level, sessions/ACTION
 	Verb      string // the method, in lower case
 	Path      string
 	UserAgent string

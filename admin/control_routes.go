@@ -39,6 +39,7 @@ func (c *Control) mount(mux *http.ServeMux) {
 	mux.Handle("/control/v1/undrain", operation(c, http.MethodPost, ops.Drain != nil, c.drain(false)))
 	mux.Handle("/control/v1/revoke", operation(c, http.MethodPost, ops.Revoke != nil || ops.Order != nil, c.revoke))
 	mux.Handle("/control/v1/unrevoke", operation(c, http.MethodPost, ops.Unrevoke != nil || ops.Order != nil, c.unrevoke))
+	mux.Handle("/control/v1/check-names", operation(c, http.MethodPost, ops.CheckOrder != nil, c.checkNames))
 	mux.Handle("/control/v1/approve", operation(c, http.MethodPost, ops.Approve != nil, c.approve))
 	mux.Handle("/control/v1/deny", operation(c, http.MethodPost, ops.Deny != nil, c.deny))
 	mux.Handle("/control/v1/remove-host", operation(c, http.MethodPost, ops.RemoveHost != nil, c.removeHost(true)))

@@ -46,6 +46,9 @@ type Operations struct {
 	// identity, and can report the effect on other hosts.
 	Order func(context.Context, RevokeOrder) (Revoked, error)
 
+	// CheckOrder returns the error with which Order would refuse an order's name. It changes nothing.
+	CheckOrder func(context.Context, RevokeOrder) error
+
 	// Approve adds an operator's approval to an access request. Deny refuses a pending request or ends
 	// an active grant, and returns its previous state. The reason may be empty, and is shown to the
 	// client.

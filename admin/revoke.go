@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -19,6 +20,8 @@ type RevokeOrder struct {
 	Lift   bool      // the revocation ends; Until and Reason are zero
 	Until  time.Time // zero: until it is lifted
 	Reason string
+	// UnixUser is whose token of "kuberelay credential" the operator has given, if its uid may be somebody else's here.
+	UnixUser string
 	// Users holds the UID of the operator's process, followed by the login UID if that differs.
 	// Unknown UIDs are left out.
 	Users []uint32
@@ -39,17 +42,25 @@ type Revoked struct {
 
 	// Also lists, separated by commas, the other names of the same Kubernetes user that were revoked.
 	Also string `json:"also,omitempty"`
-	// Similar is a caller who is still served, and whose name differs only in letter case.
+	// Similar is a caller who is still served, and may be who was meant: their name differs only in letter case, they
+	// have the same OIDC subject, or they have the revoked uid on another host.
 	Similar string `json:"similar,omitempty"`
 	// Namesakes lists, one on each line, the clients and people that a cluster knows by the name of the
 	// revoked client, and that are still served.
 	Namesakes string `json:"namesakes,omitempty"`
+	// Served lists those of Namesakes that are known to exist: clients, and people who have called.
+	Served string `json:"served,omitempty"`
+	// Unsaved is true if this host has no state file, so that a restart ends the revocation.
+	Unsaved bool `json:"unsaved,omitempty"`
+	// FollowsPeople is true unless the process is v0.15.0 or earlier, whose revocations do not follow a person to
+	// another spelling, address or uid, and ignore cutoffs of certificates.
+	FollowsPeople bool `json:"followsPeople,omitempty"`
 	// Unshared is how many of the recorded credentials did not fit into the message to the other hosts.
 	Unshared int `json:"unshared,omitempty"`
 	// Omitted lists the former credentials of a removed client that were not recorded, because other clients
 	// match them now. Each line has a credential, a space, and that client.
 	Omitted string `json:"omitted,omitempty"`
-	// UnixUser is the account that a revoked uid belongs to on this host, if that is known.
+	// UnixUser is the account that a revoked uid stands for on all hosts, if that is known.
 	UnixUser string `json:"unixUser,omitempty"`
 	// Remaining is set only after a lift: see [Lifted].
 	Remaining string `json:"remaining,omitempty"`
@@ -77,11 +88,36 @@ type (
 		Client string `json:"client"`
 		For    string `json:"for,omitempty"` // a duration, such as 24h; empty: until it is lifted
 		Reason string `json:"reason,omitempty"`
+
+		holder holder
 	}
 	unrevokeRequest struct {
 		Client string `json:"client"`
 	}
+	checkNamesRequest struct {
+		Clients []string `json:"clients"`
+		Lift    bool     `json:"lift,omitempty"`
+
+		holders []holder
+	}
 )
+
+// holder is the result of [ControlOptions].UserOfToken.
+type holder struct {
+	unixUser string
+	err      error
+}
+
+// replaceToken replaces text with the token's name, if it is a token.
+func (c *Control) replaceToken(text *string) (h holder) {
+	h.unixUser, h.err = c.options.UserOfToken(*text)
+	*text = c.options.NameOfToken(*text)
+	return h
+}
+
+func (r checkNamesRequest) fields() []zap.Field {
+	return []zap.Field{zap.Strings("clients", r.Clients)}
+}
 
 func (r revokeRequest) fields() []zap.Field {
 	return []zap.Field{zap.String("client", r.Client), zap.String("for", r.For), zap.String("reason", r.Reason)}
@@ -92,7 +128,10 @@ func (r unrevokeRequest) fields() []zap.Field { return []zap.Field{zap.String("c
 func (r Revoked) outcome() []zap.Field { return []zap.Field{zap.Int("cut", r.Cut)} }
 
 func (c *Control) revoke(ctx context.Context, r revokeRequest) (any, error) {
-	o := RevokeOrder{Client: r.Client, Reason: r.Reason}
+	if r.holder.err != nil {
+		return nil, &InvalidError{r.holder.err}
+	}
+	o := RevokeOrder{Client: r.Client, Reason: r.Reason, UnixUser: r.holder.unixUser}
 	if r.For != "" {
 		d, err := time.ParseDuration(r.For)
 		if err != nil || d <= 0 {
@@ -103,12 +142,32 @@ func (c *Control) revoke(ctx context.Context, r revokeRequest) (any, error) {
 	if err := message.CheckReason(r.Reason); err != nil {
 		return nil, invalid("%v", err)
 	}
-	return c.applyRevocation(ctx, o)
+	done, err := c.applyRevocation(ctx, o)
+	done.FollowsPeople = true
+	return done, err
 }
 
 func (c *Control) unrevoke(ctx context.Context, r unrevokeRequest) (any, error) {
 	done, err := c.applyRevocation(ctx, RevokeOrder{Client: r.Client, Lift: true})
 	return Lifted{done.Client, done.Unchanged, done.Hosts, done.Also, done.Remaining}, err
+}
+
+func (c *Control) checkNames(ctx context.Context, r checkNamesRequest) (any, error) {
+	var problems []error
+	for i, name := range r.Clients {
+		if err := r.holders[i].err; err != nil && !r.Lift {
+			problems = append(problems, err)
+			continue
+		}
+		o := RevokeOrder{Client: name, Lift: r.Lift, UnixUser: r.holders[i].unixUser}
+		if err := c.options.Operations.CheckOrder(ctx, o); err != nil {
+			problems = append(problems, errors.New(err.Error())) // 404 means that the process has no such operation
+		}
+	}
+	if len(problems) > 0 {
+		return nil, &InvalidError{errors.Join(problems...)}
+	}
+	return struct{}{}, nil
 }
 
 // applyRevocation revokes a client or lifts its revocation.
@@ -160,6 +219,12 @@ func (c *Client) Revoke(ctx context.Context, client string, d time.Duration, rea
 	var result Revoked
 	err := c.do(ctx, http.MethodPost, "/control/v1/revoke", request, &result)
 	return result, err
+}
+
+// CheckNames returns an error unless [Client.Revoke], or with lift [Client.Lift], accepts each of the names. It changes
+// nothing. v0.15.0 responds with 404.
+func (c *Client) CheckNames(ctx context.Context, names []string, lift bool) error {
+	return c.do(ctx, http.MethodPost, "/control/v1/check-names", checkNamesRequest{Clients: names, Lift: lift}, new(struct{}))
 }
 
 // Lift lifts a revocation.

@@ -13,6 +13,13 @@ func (r *approveRequest) texts() []*string  { return []*string{&r.Request} }
 func (r *denyRequest) texts() []*string     { return []*string{&r.Request, &r.Reason} }
 func (r *levelRequest) texts() []*string    { return []*string{&r.Level} }
 
+func (r *checkNamesRequest) texts() (all []*string) {
+	for i := range r.Clients {
+		all = append(all, &r.Clients[i])
+	}
+	return all
+}
+
 func textsOf(request any) []*string {
 	if t, ok := request.(operatorInput); ok {
 		return t.texts()
@@ -25,7 +32,11 @@ func textsOf(request any) []*string {
 func (c *Control) scrub(request any) {
 	switch r := request.(type) {
 	case *revokeRequest:
-		r.Client = c.options.NameOfToken(r.Client)
+		r.holder = c.replaceToken(&r.Client)
+	case *checkNamesRequest:
+		for _, name := range r.texts() {
+			r.holders = append(r.holders, c.replaceToken(name))
+		}
 	case *unrevokeRequest:
 		r.Client = c.options.NameOfToken(r.Client)
 	case *approveRequest: // audited before the ID is looked up; a real ID is too short to be scrubbed

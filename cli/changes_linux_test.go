@@ -88,7 +88,7 @@ func (h teamHost) serves(token string) bool {
 	return answer.StatusCode == http.StatusOK
 }
 
-func TestRevokeNamesAnotherSpelling(t *testing.T) {
+func TestRevokeCoversAnotherSpelling(t *testing.T) {
 	h, _, issuer := newTeamHosts(t)
 	h.start()
 	ann := issuer.IDToken(map[string]any{"email": "Ann@example.org", "email_verified": true, "groups": []string{"data"}})
@@ -96,12 +96,11 @@ func TestRevokeNamesAnotherSpelling(t *testing.T) {
 		t.Fatal("Ann is refused from the start")
 	}
 	h.expect(0, "", "reload")
-	h.expect(1, "(?s)kuberelay revoke data/Ann@example.org.*/ann@example.org is refused", "revoke ann@example.org")
-	if text := h.expect(0, "is refused", "revoke Ann@example.org"); h.serves(ann) || strings.Contains(text, "Nobody") {
+	if text := h.expect(0, "is refused", "revoke ann@example.org"); h.serves(ann) || strings.Contains(text, "Nobody") {
 		t.Errorf("Ann is served, or unknown: %s", text)
 	}
-	h.expect(0, "is refused", "revoke ann@example.org")
-	if h.expect(0, "has access again", "revoke Ann@example.org --lift"); !h.serves(ann) {
+	h.expect(0, "is refused", "revoke Ann@example.org")
+	if h.expect(0, "has access again", "revoke ANN@example.org --lift"); !h.serves(ann) {
 		t.Error("Ann is still refused")
 	}
 }

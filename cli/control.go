@@ -135,15 +135,20 @@ func (c *control) do(cmd *cobra.Command, ask func(context.Context, *admin.Client
 	}
 	defer client.Close()
 	client.Login = loginUID(loginUIDFile)
-	err = ask(cmd.Context(), client)
-	if refused, ok := errors.AsType[*admin.RefusedError](err); ok {
-		var problems []error
-		for _, text := range refused.Problems {
-			problems = append(problems, errors.New(text))
-		}
-		return errors.Join(problems...)
+	return withSocketHint(plainError(ask(cmd.Context(), client)))
+}
+
+// plainError replaces a refusal with its problems.
+func plainError(err error) error {
+	refused, ok := errors.AsType[*admin.RefusedError](err)
+	if !ok {
+		return err
 	}
-	return withSocketHint(err)
+	var problems []error
+	for _, text := range refused.Problems {
+		problems = append(problems, errors.New(text))
+	}
+	return errors.Join(problems...)
 }
 
 // withSocketHint adds other ways to reach a process to the error about a missing control socket.

@@ -97,7 +97,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				return err
 			}
 			if client != "" {
-				if err := w.issue(c, file, client, lifetime); err != nil {
+				if err := w.issue(cmd.Context(), c, file, client, lifetime); err != nil {
 					return err
 				}
 			}

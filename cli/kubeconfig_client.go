@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/issued"
 )
 
@@ -21,7 +22,7 @@ const defaultLifetime = 365 * 24 * time.Hour
 
 // issue gives the kubeconfig a new certificate for a client. Unless a listener is named, it chooses
 // one that accepts the certificate. file is the configuration's path.
-func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, lifetime time.Duration) error {
+func (w *kubeconfigOptions) issue(ctx context.Context, c *config.Configuration, file, client string, lifetime time.Duration) error {
 	name, err := commonNameOf(c, client)
 	if err != nil {
 		return err
@@ -52,7 +53,12 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 		return fmt.Errorf("the listener does not accept certificates from the installation's CA: add certificate to its identify, and set its tls.clientCAFile to %s",
 			filepath.Join(filepath.Dir(file), authority.CertFile))
 	}
-	pair, err := a.Client(name, lifetime)
+	holder := revocable.HolderOf(name, a.Certificate())
+	revoked := revokedCutoffs(ctx, c)
+	if err := revoked.checkClock(holder, time.Now(), file); err != nil {
+		return err
+	}
+	pair, err := a.ClientFrom(append(revoked, w.cutoffs...).latest(holder), name, lifetime)
 	w.listener = l.Name
 	w.issued = &pair
 	return err

@@ -40,6 +40,8 @@ type kubeconfigOptions struct {
 	thisHost bool
 	// issued is a client's new certificate, to embed; nil: none.
 	issued *authority.Pair
+	// cutoffs are about to be revoked, and must not cover that certificate.
+	cutoffs cutoffs
 	// token is a client's new token, to embed; "": none.
 	token string
 	// withoutFlags is true for the commands that have none of these flags, so that no advice may name one.

@@ -59,7 +59,7 @@ func statusWithRemovals(ctx context.Context, cfg *config.Configuration) (admin.S
 
 // shareRecord is the advice after a certificate was issued on a host with the configuration in file.
 func shareRecord(file string) string {
-	return "the certificate works on all hosts already, but they can revoke it after a takeover only once you run kuberelay hosts update" +
+	return "the certificate works on all hosts already, but is on their record only once you run kuberelay hosts update" +
 		configFlag(message.ShellWord(file))
 }
 

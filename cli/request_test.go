@@ -18,6 +18,7 @@ func requesting(t *testing.T) (r *testdaemon.Shared, kubeconfig string) {
 	t.Helper()
 	r = testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Admin.ControlSocket = r.Path("control.sock")
+		cfg.StateFile = r.Path("state.json")
 		bob := testdaemon.ClientOf(cfg, "bob")
 		bob.Grants = append(bob.Grants, config.Grant{Cluster: "test", Credential: "broker", Policy: "all", OnRequest: &config.OnRequest{MaxFor: 4 * time.Hour, Approvals: 1, Approvers: testdaemon.Approvers()}})
 	})

@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -23,11 +22,12 @@ func newRevoke(s streams) *cobra.Command {
 	var reason string
 	var lift bool
 	cmd := &cobra.Command{
-		Use:   "revoke CLIENT|- [--for=DURATION] [--reason=TEXT] [--lift]",
+		Use:   "revoke CLIENT...|- [--for=DURATION] [--reason=TEXT] [--lift]",
 		Short: "Revoke access for a client, person, token or certificate",
 		Long: `Revoke a client's access, and end its requests, watches, exec sessions and port
 forwards within a second. The revocation lasts until it expires or you lift it.
-It survives reloads, and survives restarts if a stateFile is configured.
+It survives reloads and restarts. If one of several names is invalid, nothing
+changes.
 
 CLIENT can be any of these:
 
@@ -35,20 +35,30 @@ CLIENT can be any of these:
                 have been removed since kuberelay started. If it impersonates
                 its own name, that user is also revoked in clients with people.
   A person      The user name in the cluster, or CLIENT/PERSON. Revokes the
-                person in every client, even if their groups change.
+                person in every client, even if their groups or address change.
   An auth ID    A token, certificate, uid or OIDC subject, as shown in the audit
                 annotation kuberelay/auth-id. For example, uid:1001. For a
                 certificate, the serial number is enough: certificate:1f00c3.
+                A uid stands for its account on this host, whichever uid that
+                account has on the others.
   A token       A leaked token itself, which is never logged. Use - to read it
                 from standard input and keep it out of your shell history. An ID
                 token revokes its subject, and a token from
-                "kuberelay credential" revokes its uid.
+                "kuberelay credential" revokes its Unix user.
 
-Names are case-sensitive, except that a Unix user can have any spelling that
-"getent passwd" accepts. If someone has connected under a different spelling, or
-a Unix user is not found, the name is revoked as given and the exit code is 1. A
-name that can never match is an error. The exit code is also 1 if a removed
-client's credential is still served, because another client matches it now.
+Letter case does not matter in the address or login name from an ID token. A
+Unix user can have any spelling that "getent passwd" accepts. Other names are
+case-sensitive. A name that can never match is an error.
+
+If something is left to do, the name is revoked, the output says what is left,
+and the exit code is 1:
+
+  - The name is also the user of another client that is still served.
+  - Somebody who may be the same person is still served under another name.
+  - A Unix user is not found, so that the spelling may be wrong.
+  - A removed client's credential now belongs to another client.
+  - There is no stateFile, so that a restart would end the revocation.
+  - The revocation has no effect on a host, because of its clock.
 
 Revoking and lifting apply to this host and its gossip peers within a second.
 The output shows what each host has ended. Hosts that do not respond are listed,
@@ -63,6 +73,9 @@ COMMAND alice --reason='ticket 1234'
 # Revoke a person who logs in with OIDC
 COMMAND ann@example.org
 
+# Revoke both clients of one person
+COMMAND ann ann-laptop
+
 # Revoke one certificate, as listed by kuberelay certificates
 COMMAND certificate:1f00c3@9c41d2e0
 
@@ -75,7 +88,9 @@ COMMAND alice --for=24h
 # Restore her access
 COMMAND alice --lift`,
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("CLIENT"),
+		Args: func(cmd *cobra.Command, args []string) error {
+			return exactly("CLIENT")(cmd, args[:min(len(args), 1)])
+		},
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			return c.suggest(cmd, func(st admin.Status) []string { return revocableNames(st, args, lift) })
 		},
@@ -86,33 +101,18 @@ COMMAND alice --lift`,
 			case flags.Changed("for") && period <= 0:
 				return &usageError{cmd, fmt.Errorf("--for %v: must be more than zero", period)}
 			}
-			name, err := nameOrToken(args[0], cmd.InOrStdin())
+			names, err := namesOrToken(args, cmd.InOrStdin())
 			if err != nil {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+				if err := checkNames(ctx, client, names, lift); err != nil {
+					return err
+				}
 				if lift {
-					return c.liftRevocation(cmd, s, client, name)
+					return eachName(names, func(name string) error { return c.liftRevocation(cmd, s, client, name) })
 				}
-				done, err := client.Revoke(ctx, name, period, reason)
-				if err != nil {
-					return err
-				}
-				text := tokenOwnerNote(name, done.Client) + describeRevocation(done) + otherNamesNote(done.Also)
-				if _, err := fmt.Fprintln(s.out, text); err != nil {
-					return err
-				}
-				err = writeHosts(s, done.Hosts, describeHostEnded)
-				fmt.Fprint(s.out, describeEndedSessions(done))
-				fmt.Fprint(s.out, describeNamesakes(done, c.flags(cmd)))
-				fmt.Fprint(s.out, describeUID(done, c.flags(cmd)))
-				fmt.Fprint(s.err, describeUnshared(done))
-				if other := message.OneLine(done.Similar); other != "" {
-					err = errors.Join(err,
-						fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s%s",
-							other, message.ShellWord(other), c.flags(cmd)))
-				}
-				return errors.Join(err, omittedError(done, c.flags(cmd)))
+				return c.revoke(cmd, s, client, names, period, reason)
 			})
 		},
 	}
@@ -128,11 +128,24 @@ COMMAND alice --lift`,
 // maxTokenInput bounds the bytes of a token on standard input; no listener accepts a longer one.
 const maxTokenInput = 32 << 10
 
-// nameOrToken returns arg or, if arg is "-", the token on standard input with the prefix "Bearer ".
-func nameOrToken(arg string, in io.Reader) (string, error) {
-	if arg != "-" {
-		return arg, nil
+// namesOrToken returns the distinct arguments, with the token on standard input in place of "-".
+func namesOrToken(args []string, in io.Reader) (names []string, err error) {
+	for i, name := range args {
+		if slices.Contains(args[:i], name) {
+			continue
+		}
+		if name == "-" {
+			if name, err = tokenOnInput(in); err != nil {
+				return nil, err
+			}
+		}
+		names = append(names, name)
 	}
+	return names, nil
+}
+
+// tokenOnInput returns the token on standard input with the prefix "Bearer ".
+func tokenOnInput(in io.Reader) (string, error) {
 	raw, err := io.ReadAll(io.LimitReader(in, maxTokenInput+1))
 	if err != nil {
 		return "", fmt.Errorf("standard input: %w", err)
@@ -145,6 +158,58 @@ func nameOrToken(arg string, in io.Reader) (string, error) {
 		return "", fmt.Errorf("standard input: want one token of at most %d KiB, and nothing else", maxTokenInput>>10)
 	}
 	return "Bearer " + words[0], nil
+}
+
+// checkNames returns an error if one of several names is invalid.
+func checkNames(ctx context.Context, client *admin.Client, names []string, lift bool) error {
+	if len(names) == 1 {
+		return nil
+	}
+	err := client.CheckNames(ctx, names, lift)
+	refused, is := errors.AsType[*admin.RefusedError](err)
+	if !is {
+		return err
+	}
+	if refused.Code == http.StatusNotFound {
+		err = errors.New("the running kuberelay is v0.15.0 or earlier, and cannot check several names: restart it, or give one at a time")
+	}
+	return errors.Join(plainError(err), errors.New("nothing was changed"))
+}
+
+// eachName calls do for each name. It goes on after an error, so that as few callers as possible are still served.
+func eachName(names []string, do func(name string) error) error {
+	var failures []error
+	for _, name := range names {
+		failures = append(failures, plainError(do(name)))
+	}
+	return errors.Join(failures...)
+}
+
+// revoke revokes the names, and then reports what is left, which later names may have reduced.
+func (c *control) revoke(cmd *cobra.Command, s streams, client *admin.Client, names []string, period time.Duration, reason string) error {
+	var all []admin.Revoked
+	failures := []error{eachName(names, func(name string) error {
+		done, err := client.Revoke(cmd.Context(), name, period, reason)
+		if err != nil {
+			return err
+		}
+		all = append(all, done)
+		return writeRevocation(s, name, done)
+	})}
+	if len(all) > 1 {
+		status, _ := client.Status(cmd.Context()) // without it, the output names too much
+		for i := range all {
+			omitRevoked(&all[i], status.Clients)
+		}
+	}
+	for _, done := range all {
+		fmt.Fprint(s.out, describeNamesakes(done, c.flags(cmd)))
+		failures = append(failures, leftToDo(done, c.flags(cmd)), ignoredCutoffError(done))
+	}
+	if len(all) > 0 {
+		failures = append(failures, unsavedError(all[0]))
+	}
+	return errors.Join(failures...)
 }
 
 func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Client, name string) error {
@@ -170,167 +235,11 @@ func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Cl
 	return c.writeWorkingAgain(cmd, s, done)
 }
 
-// describeRemaining gives the command that lifts each revocation that still applies after a lift.
-func describeRemaining(l admin.Lifted, flags string) string {
-	if l.Remaining == "" {
-		return ""
-	}
-	var b strings.Builder
-	b.WriteString("Other revocations still refuse some or all of its credentials. If one is no longer needed for anybody, lift it:\n")
-	for name := range strings.SplitSeq(l.Remaining, "\n") {
-		fmt.Fprintf(&b, "  kuberelay revoke %s --lift%s\n", message.ShellWord(message.OneLine(name)), flags)
-	}
-	return b.String()
-}
-
-// otherNamesNote returns a sentence that lists a user's other names, or "" if there are none.
-func otherNamesNote(names string) string {
-	if names == "" {
-		return ""
-	}
-	return " The same holds for " + names + "."
-}
-
-// tokenOwnerNote explains that a token's owner was revoked instead of only the token. It returns "" in
-// other cases.
-func tokenOwnerNote(typed, revoked string) string {
-	switch kind := revocable.Name(revoked).Kind(); {
-	case identify.CleanName(typed) == revoked:
-		return ""
-	case kind == revocable.OIDC:
-		return "That is an ID token, so its subject is revoked, with every token.\n"
-	case kind == revocable.UID:
-		return "That token is of kuberelay credential, so its user is revoked.\n"
-	}
-	return ""
-}
-
-// describeRevocation describes the effect of a revocation. With gossip, it omits the number of ended
-// requests, which the caller prints for each host.
-func describeRevocation(r admin.Revoked) string {
-	until := "until the revocation is lifted"
-	if !r.Until.IsZero() {
-		until = "until " + r.Until.Local().Format(time.RFC3339)
-	}
-	open := "; " + describeEndedRequests(r.Cut)
-	where := ""
-	if r.Hosts != nil {
-		open = ""
-		where = " on these hosts"
-	}
-	text := fmt.Sprintf("%s is refused %s%s.", displayName(r.Client), until, open)
-	if r.Unseen {
-		text += " Nobody of that name has called lately" + where + ": kuberelay status lists those who have."
-	}
-	return text
-}
-
-// describeEndedSessions lists the containers in which a revoked client's processes may still run.
-// Other hosts report only how many requests they ended.
-func describeEndedSessions(r admin.Revoked) string {
-	var b strings.Builder
-	if r.Ended != nil {
-		b.WriteString("Exec sessions were disconnected from:\n")
-		for _, sh := range r.Ended.Shells {
-			fmt.Fprintf(&b, "  %s\n", describeContainer(sh.Cluster, sh.Namespace, sh.Pod, sh.Container))
-		}
-		b.WriteString(leftoverProcessesNote + "\n")
-	}
-	elsewhere := -r.Cut
-	if r.Hosts != nil {
-		for _, h := range r.Hosts.Applied { // including this host
-			elsewhere += h.Ended
-		}
-	}
-	if elsewhere > 0 {
-		b.WriteString("If exec sessions were ended on other hosts, their processes may go on: kuberelay sessions list there names the pods of recorded ones.\n")
-	}
-	return b.String()
-}
-
-// describeNamesakes gives the command that revokes each namesake of a revoked client.
-func describeNamesakes(r admin.Revoked, flags string) string {
-	if r.Namesakes == "" {
-		return ""
-	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "The user name %s is still served through other clients. If that is the same user, also run:\n", r.Client)
-	for name := range strings.SplitSeq(r.Namesakes, "\n") {
-		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(message.OneLine(name)), flags)
-	}
-	return b.String()
-}
-
-// omittedError names the credentials that a removed client has lost to others; nil if there are none. Only the
-// operator knows whether they have changed hands.
-func omittedError(r admin.Revoked, flags string) error {
-	if r.Omitted == "" {
-		return nil
-	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "some former credentials of %s are still served, because other clients match them now. "+
-		"If that is not what you want, revoke those clients too:", r.Client)
-	for line := range strings.SplitSeq(r.Omitted, "\n") {
-		credential, client, _ := strings.Cut(message.OneLine(line), " ")
-		fmt.Fprintf(&b, "\n  kuberelay revoke %s%s    # it has %s", message.ShellWord(client), flags, credential)
-	}
-	return errors.New(b.String())
-}
-
-// describeUID says whom a revoked uid refuses. Hosts may give the same uid to different accounts.
-func describeUID(r admin.Revoked, flags string) string {
-	if revocable.Name(r.Client).Kind() != revocable.UID {
-		return ""
-	}
-	text := ""
-	name := "NAME"
-	if r.UnixUser != "" {
-		name = message.ShellWord(message.OneLine(r.UnixUser))
-		text = fmt.Sprintf("On this host, %s is the user %s.\n", r.Client, name)
-	}
-	if r.Hosts != nil {
-		text += "Every host refuses that number, whoever has it there. If your hosts' uids differ, revoke the user by name instead, " +
-			"as in kuberelay revoke " + name + flags + ", and lift this revocation.\n"
-	}
-	return text
-}
-
-// describeUnshared warns of a record that is too long for gossip.
-func describeUnshared(r admin.Revoked) string {
-	if r.Unshared == 0 {
-		return ""
-	}
-	return fmt.Sprintf("Warning: the message to the other hosts had no room for %s. "+
-		"If kuberelay status -o wide on another host does not list all that this one does, repeat the command there.\n",
-		message.Count(r.Unshared, "recorded credential"))
-}
-
-func describeHostEnded(h admin.HostEffect) string { return describeEndedRequests(h.Ended) }
-
-// describeEndedRequests says what a revocation has ended on one host.
-func describeEndedRequests(n int) string {
-	switch n {
-	case 0:
-		return "it had nothing open"
-	case 1:
-		return "1 open request or stream was ended"
-	}
-	return fmt.Sprintf("%d open requests and streams were ended", n)
-}
-
-// displayName returns how messages refer to a client, a person or a client credential.
-func displayName(name string) string {
-	if revocable.Name(name).IsCredential() {
-		return name
-	}
-	return "Client " + name
-}
-
 // revocableNames returns the completions for CLIENT: clients with access or, with lift, revoked ones.
 func revocableNames(s admin.Status, args []string, lift bool) []string {
 	var names []string
 	for _, c := range s.Clients {
-		if len(args) == 0 && c.Revoked == lift {
+		if !slices.Contains(args, c.Name) && c.Revoked == lift {
 			names = append(names, c.Name)
 		}
 	}

@@ -48,7 +48,7 @@ func TestNoCommandEchoesASecret(t *testing.T) {
 	token, _ := identify.NewToken()
 	const other = "9f86d081884c7d659a2feaa0c55ad015"
 	for _, args := range [][]string{
-		{token}, {"revoke", "alice", token}, {"revoke", "alice", "--for", token}, {"can-i", token, "get", "pods"}, {"request", token},
+		{token}, {"deny", "1", token}, {"revoke", "alice", "--for", token}, {"can-i", token, "get", "pods"}, {"request", token},
 		{"token", "--name", token}, {"status", other}, {other},
 	} {
 		if got := run(t, "kuberelay", args...); got.code == 0 || strings.Contains(got.stdout+got.stderr, token) || strings.Contains(got.stderr, other) {
@@ -79,19 +79,65 @@ warning: no response from c, 10.1.0.4:7946. `
 	}
 }
 
-func TestRevokeNamesTheNamesakesOfAClient(t *testing.T) {
+// withNamesakes starts a daemon whose clients bob and local impersonate alice. It returns a func that runs revoke.
+func withNamesakes(t *testing.T, stateFile string) (*testdaemon.Shared, func(args ...string) result) {
 	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) {
 		c.Admin.ControlSocket = r.Path("control.sock")
+		c.StateFile = stateFile
 		testdaemon.ClientOf(c, "bob").Grants[0].Impersonate.User = "alice"
 		testdaemon.ClientOf(c, "local").Grants[0].Impersonate.User = "alice"
 	})
-	got := execute(t, command(t, "kuberelay", "revoke", "alice", "--control-socket", r.Path("control.sock")))
-	flag := " --control-socket=" + r.Path("control.sock")
-	if got.code != 0 || !strings.Contains(got.stdout, "\n  kuberelay revoke bob"+flag+"\n  kuberelay revoke local"+flag+"\n") {
-		t.Errorf("%+v, want 0 and a command for each namesake", got)
+	return r, func(args ...string) result {
+		return run(t, "kuberelay", append([]string{"revoke", "--control-socket", r.Path("control.sock")}, args...)...)
 	}
-	if err := r.Get(testdaemon.Pods, testdaemon.BobToken); err != nil {
-		t.Errorf("a namesake is refused: %v", err)
+}
+
+func TestRevokeFailsWhileANamesakeIsServed(t *testing.T) {
+	r, revoke := withNamesakes(t, filepath.Join(t.TempDir(), "state.json"))
+	got := revoke("alice")
+	flag := " --control-socket=" + r.Path("control.sock")
+	if got.code != 1 || !strings.Contains(got.stdout, "\n  kuberelay revoke bob"+flag+"\n  kuberelay revoke local"+flag+"\n") {
+		t.Errorf("%+v, want 1 and a command for each namesake", got)
+	}
+	if r.Get(testdaemon.Pods, testdaemon.AliceToken) == nil || r.Get(testdaemon.Pods, testdaemon.BobToken) != nil {
+		t.Error("the client is served, or a namesake is refused")
+	}
+	if got := revoke("alice", "bob"); got.code != 1 || !strings.Contains(got.stderr, "still served as local:") {
+		t.Errorf("%+v, want 1 and only the namesake that is left", got)
+	}
+	if got := revoke("alice", "bob", "local", "bob"); got.code != 0 || strings.Count(got.stdout, "\n") != 3 {
+		t.Errorf("%+v, want 0 and a line for each name", got)
+	}
+	if got := revoke("alice", "bob", "--lift"); got.code != 0 || r.Get(testdaemon.Pods, testdaemon.BobToken) != nil {
+		t.Errorf("%+v, want both to be lifted", got)
+	}
+}
+
+func TestRevokeChangesNothingIfOneOfSeveralNamesIsInvalid(t *testing.T) {
+	r, revoke := withNamesakes(t, filepath.Join(t.TempDir(), "state.json"))
+	unknown, _ := identify.NewToken()
+	for invalid, want := range map[string]string{"bbo": `no client "bbo"`, "": "a name is empty", unknown: "no client has this token"} {
+		got := revoke("bob", invalid)
+		if got.code != 1 || !strings.Contains(got.stderr, want) || !strings.Contains(got.stderr, "nothing was changed") {
+			t.Errorf("%+v, want %q", got, want)
+		}
+		if strings.Contains(got.stderr, unknown) || r.Get(testdaemon.Pods, testdaemon.BobToken) != nil {
+			t.Errorf("%+v: the token is shown, or bob is refused", got)
+		}
+	}
+	revoke("bob")
+	if got := revoke("bob", "bbo", "--lift"); got.code != 1 || r.Get(testdaemon.Pods, testdaemon.BobToken) == nil {
+		t.Errorf("%+v, want bob to stay refused", got)
+	}
+}
+
+func TestRevokeFailsWithoutAStateFile(t *testing.T) {
+	r, revoke := withNamesakes(t, "")
+	if got := revoke("bob"); got.code != 1 || !strings.Contains(got.stderr, "not saved") || r.Get(testdaemon.Pods, testdaemon.BobToken) == nil {
+		t.Errorf("%+v, want a revocation that is not saved", got)
+	}
+	if got := revoke("bob", "--lift"); got.code != 0 {
+		t.Errorf("the lift: %+v", got)
 	}
 }
 
@@ -117,18 +163,35 @@ func TestRevokeWarnsOfCredentialsThatPeersDidNotGet(t *testing.T) {
 }
 
 func TestRevokeSaysWhatANameDoesNotCover(t *testing.T) {
-	for want, done := range map[string]admin.Revoked{
-		"  kuberelay revoke nightly FLAG    # it has commonName:job\n": {Client: "bob", Omitted: "commonName:job nightly"},
-		"On this host, uid:1001 is the user ann.\n":                    {Client: "uid:1001", UnixUser: "ann"},
-		"as in kuberelay revoke ann FLAG, and lift":                    {Client: "uid:1001", UnixUser: "ann", Hosts: &admin.Hosts{}},
+	const cutoff = "certificate:202701081504552bd806c97f0e00af1a1fc3328fa763a9@c240d4ed"
+	beside := func(peer admin.HostEffect) *admin.Hosts {
+		peer.Host = "b"
+		return &admin.Hosts{Applied: []admin.HostEffect{{Host: "a"}, peer}}
+	}
+	current, outdated := beside(admin.HostEffect{}), beside(admin.HostEffect{Outdated: true})
+	for _, c := range []struct {
+		done admin.Revoked
+		code int
+		want string
+	}{
+		{admin.Revoked{Client: "bob", Omitted: "commonName:job nightly"}, 1, "  kuberelay revoke nightly FLAG    # it has commonName:job\n"},
+		{admin.Revoked{Client: "uid:1001", UnixUser: "ann"}, 0, "uid:1001 is the user ann.\n"},
+		{admin.Revoked{Client: "uid:1001", UnixUser: "ann", Hosts: current}, 0, "stands for the user ann, whichever uid"},
+		{admin.Revoked{Client: "uid:1001", Hosts: current}, 0, "Every host refuses that number"},
+		{admin.Revoked{Client: "uid:1001", Similar: "bob"}, 1, "bob has that uid on some host"},
+		{admin.Revoked{Client: "dev/ann", Similar: "dev/Ann"}, 1, "who you mean: kuberelay revoke dev/Ann FLAG"},
+		{admin.Revoked{Client: "uid:1001", Hosts: outdated}, 0, "on b is v0.15.0 or earlier, and refuses whoever has that number"},
+		{admin.Revoked{Client: "dev/ann", Hosts: outdated}, 0, "on b is v0.15.0 or earlier, and does not follow"},
+		{admin.Revoked{Client: cutoff, Hosts: outdated}, 1, "has no effect on b until"},
+		{admin.Revoked{Client: "bob", Hosts: beside(admin.HostEffect{Mistimed: true})}, 1, "b still serves bob, because by its clock"},
 	} {
 		process := newOperated(t, admin.Status{}, nil, func(ops *admin.Operations) {
-			ops.Order = func(context.Context, admin.RevokeOrder) (admin.Revoked, error) { return done, nil }
+			ops.Order = func(context.Context, admin.RevokeOrder) (admin.Revoked, error) { return c.done, nil }
 		})
-		got := process.execute(t, "revoke", done.Client)
-		want = strings.Replace(want, "FLAG", "--control-socket="+process.socket, 1)
-		if (got.code != 0) != (done.Omitted != "") || !strings.Contains(got.stdout+got.stderr, want) || strings.Contains(got.stdout, "Every host") != (done.Hosts != nil) {
-			t.Errorf("%+v, want %q", got, want)
+		got := process.execute(t, "revoke", c.done.Client)
+		want := strings.Replace(c.want, "FLAG", "--control-socket="+process.socket, 1)
+		if got.code != c.code || !strings.Contains(got.stdout+got.stderr, want) {
+			t.Errorf("%+v, want %d and %q", got, c.code, want)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestExitCodesOfUsage(t *testing.T) {
 		{"a file without its flag", []string{"check", "root.go"}, "error: unexpected argument \"root.go\": name a configuration file with --config\nSee 'kuberelay check --help' for usage.\n"},
 		{"an unknown output format", []string{"version", "-o", "xml"}, "error: --output \"xml\": want json or nothing\nSee 'kuberelay version --help' for usage.\n"},
 		{"a server without its cluster", []string{"drain", "10.0.0.1:6443"}, "error: UPSTREAM is missing\nSee 'kuberelay drain --help' for usage.\n"},
-		{"two clients", []string{"revoke", "a", "b"}, "error: unexpected argument \"b\"\nSee 'kuberelay revoke --help' for usage.\n"},
+		{"two requests", []string{"deny", "a", "b"}, "error: unexpected argument \"b\"\nSee 'kuberelay deny --help' for usage.\n"},
 		{"a revocation that is lifted for a time", []string{"revoke", "a", "--lift", "--for=1h"}, "error: --lift cannot be combined with --for or --reason\nSee 'kuberelay revoke --help' for usage.\n"},
 		{"a revocation for no time", []string{"revoke", "a", "--for=0s"}, "error: --for 0s: must be more than zero\nSee 'kuberelay revoke --help' for usage.\n"},
 		{"a status in another format", []string{"status", "-o", "xml"}, "error: --output \"xml\": want table, wide or json\nSee 'kuberelay status --help' for usage.\n"},

@@ -110,9 +110,6 @@ func TestACopyOfTheRecordIsCalledOne(t *testing.T) {
 	m.expect(0, "Added", "users add carol --auth=certificate"+m.writing("carol"))
 	m.update(0, "updated", "")
 	m.second.expect(0, `(?s)warning: .* is a copy of 2.*\ncarol +valid`, "certificates")
-	m.expect(0, "Revoked", "users reissue carol"+m.writing("new"))
-	write(t, m.path("certificates/copied"), read(t, m.second.path("certificates/copied")))
-	m.expect(0, "warning: .* is a copy of .*If carol has such a certificate", "users reissue carol"+m.writing("newer"))
 }
 
 func TestAnOffboardedUserIsCalledRevoked(t *testing.T) {

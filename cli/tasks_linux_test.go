@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -115,17 +116,19 @@ func TestAUserIsAddedReissuedAndOffboarded(t *testing.T) {
 
 func TestReissueSaysWhatMayStillWork(t *testing.T) {
 	m := newTeam(t)
-	m.expect(1, `(?s)a stolen SSH key still reaches.*no earlier certificate of alice is on record`, "users reissue alice"+m.writing("first"))
+	m.expect(0, `(?s)Revoked all earlier certificates.*a stolen SSH key still reaches`, "users reissue alice"+m.writing("first"))
 	m.want("first", 200, 200)
 	m.replaceIn("config.yaml", `{unixUser: "dave"}`, `{tokenSHA256: "`+strings.Repeat("1", 64)+`"}`)
+	write(t, m.path("clients.crt"), read(t, m.path("authority.crt"))+string(pki.NewAuthority("company").PEM))
+	m.replaceIn("config.yaml", `clientCAFile: "`+m.path("authority.crt"), `clientCAFile: "`+m.path("clients.crt"))
 	m.expect(0, "Reloaded", "reload")
-	m.expect(1, `no earlier certificate of dave is on record`, "users reissue dave --auth=token"+m.writing("dave"))
+	m.expect(1, `none is on record, and a listener accepts those of another CA`, "users reissue dave --auth=token"+m.writing("dave"))
 	paused := m.issue("--client=alice")
 	m.expect(0, "is refused until", "revoke --for=1h "+paused)
 	stolen := m.issue("--client=alice")
 	m.expect(0, "is refused", "revoke --reason=ticket-1234 "+stolen)
 	write(t, m.path("certificates/1f.json"), "{")
-	m.expect(1, `(?s)may still work.*1f.json is damaged`, "users reissue alice"+m.writing("second"))
+	m.expect(0, "Revoked", "users reissue alice"+m.writing("second"))
 	m.want("first", 401, 401)
 	m.want("second", 200, 200)
 	wantNone(t, m.expect(1, paused, "certificates"), "revoked until")
@@ -134,7 +137,7 @@ func TestReissueSaysWhatMayStillWork(t *testing.T) {
 	}
 	m.second.expect(0, stolen+` .*until lifted \(of alice\)`, "status")
 	m.stopSecond()
-	m.expect(1, `(?s)no response from .*\n  kuberelay revoke alice --config.*Removed alice.*1f.json is damaged`, "users remove alice --revoke")
+	m.expect(0, `(?s)no response from .*\n  kuberelay revoke alice --config.*Removed alice`, "users remove alice --revoke")
 }
 
 func TestNothingIsRevokedOrSentFromAStoppedOrJoinedHost(t *testing.T) {

@@ -28,6 +28,7 @@ type userKubeconfig struct {
 	lifetimeSet        bool
 	// replaces is true if the user had a kubeconfig before.
 	replaces bool
+	cutoffs  cutoffs // see [kubeconfigOptions]
 	// token is used only if the user gets one, and tokenSHA256 is its hash.
 	token, tokenSHA256 string
 
@@ -81,11 +82,11 @@ func (k *userKubeconfig) write(
 		return "", err
 	}
 	cfg = socketunit.Resolve(ctx, cfg)
-	w := kubeconfigOptions{client: client, prefix: k.prefix, withoutFlags: true}
+	w := kubeconfigOptions{client: client, prefix: k.prefix, cutoffs: k.cutoffs, withoutFlags: true}
 	if auth == setup.AuthToken {
 		err = w.useToken(cfg, k.token)
 	} else {
-		err = w.issue(cfg, file, client, k.lifetime)
+		err = w.issue(ctx, cfg, file, client, k.lifetime)
 	}
 	if err != nil {
 		return "", err

@@ -21,12 +21,12 @@ kubeconfig starts in the cluster where the last one did, if that is on record.
 
 Run this command as root on the host with the CA key, while kuberelay runs
 there. Then run "kuberelay hosts update". A new token works on the other hosts
-only after that. A new certificate works at once, but another host could not
-revoke it after a takeover.
+only after that. A new certificate works at once.
 
-The command exits with 1 if it cannot find or read the record of the earlier
-certificates, which may then still work. To renew a certificate without revoking
-the earlier ones, use "kuberelay kubeconfig --client".`
+All earlier certificates from the installation's CA are revoked, whether or not
+they are on record. The command exits with 1 if it has reason to think that one
+still works, or if a restart would end the revocations. To renew a certificate
+without revoking the earlier ones, use "kuberelay kubeconfig --client".`
 
 func newUsersReissue(s streams) *cobra.Command {
 	var o setup.ReissueOptions
@@ -62,7 +62,7 @@ kuberelay hosts update`,
 func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubeconfig *userKubeconfig) error {
 	ctx, stop := rollBackOnSignal(ctx)
 	defer stop()
-	earlier := userRevocation{reason: "replaced by kuberelay users reissue"}
+	earlier := userRevocation{reason: "replaced by kuberelay users reissue", replaces: true}
 	defer earlier.close()
 	o.Auth = setup.Auth(kubeconfig.auth)
 	o.TokenSHA256 = kubeconfig.tokenSHA256
@@ -70,6 +70,7 @@ func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubecon
 		if err := earlier.find(ctx, r.Configuration, r.Config, r.Client); err != nil {
 			return "", err
 		}
+		kubeconfig.cutoffs = earlier.cutoffs
 		if start, err = kubeconfig.write(ctx, r.Configuration, r.Config, r.Client.Name, r.Auth); err != nil {
 			return "", err
 		}
@@ -93,9 +94,6 @@ func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubecon
 	}
 	writeOutcome(s, warnings, kubeconfig.describe()+nextSteps(append(steps, kubeconfig.handOver(name))))
 	problem := earlier.incomplete()
-	if problem == nil && earlier.noRecord {
-		problem = fmt.Errorf("no earlier certificate of %s is on record, so none was revoked. If there is one, it still works.\n%s", name, revokeUnrecorded)
-	}
 	if !r.Edited {
 		return problem
 	}

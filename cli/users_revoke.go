@@ -8,10 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
 	"github.com/kuberelay/kuberelay/internal/decision"
@@ -20,16 +21,22 @@ import (
 )
 
 // userRevocation revokes a user's certificates and tokens permanently, each by its own name. A revocation of only
-// the client would refuse a new credential too, and lifting it would let the old ones back in.
+// the client would refuse a new credential too, and lifting it would let the old ones back in. A cutoff covers
+// the certificates that are not on record.
 type userRevocation struct {
 	reason string
+	// replaces is true if the user stays. Otherwise the revocation of the client refuses all certificates too.
+	replaces bool
 
 	// The following are set by find.
 	process  *admin.Client
 	file     string            // the configuration's
 	reasons  map[string]string // of the revocations that exist already
 	names    []string          // what to revoke
+	cutoffs  cutoffs           // those among names
 	warnings []string
+	// otherCAs is true if the client may have certificates that no cutoff covers.
+	otherCAs bool
 	// noRecord is true if the client accepts certificates, but none is on record, not even an expired one.
 	noRecord bool
 	// unreadable says why the record of certificates may be incomplete.
@@ -73,14 +80,33 @@ func (r *userRevocation) findCertificates(ctx context.Context, cfg *config.Confi
 			r.names = append(r.names, c.Name)
 		}
 	}
-	if slices.ContainsFunc(client.Match, func(m identify.Match) bool { return issued.CommonName(m) != "" }) {
-		r.noRecord = len(all) == 0
-		r.unreadable = unreadable
-		r.warnings = missingRecordWarnings(cfg, r.file, client.Name)
-		if warning := issued.CopyWarning(filepath.Dir(r.file)); warning != "" {
-			r.warnings = append(r.warnings, fmt.Sprintf("%s. If %s has such a certificate, it is not revoked. %s", warning, client.Name, revokeUnrecorded))
+	commonNames := commonNamesOf(client)
+	if len(commonNames) == 0 {
+		return
+	}
+	r.noRecord = len(all) == 0
+	r.unreadable = unreadable
+	r.warnings = missingRecordWarnings(cfg, r.file, client.Name)
+	r.otherCAs = len(r.warnings) > 0
+	own, err := authority.ReadChain(filepath.Join(filepath.Dir(r.file), authority.CertFile))
+	if err != nil { // the installation has no CA of its own
+		return
+	}
+	earlier := revokedCutoffs(ctx, cfg)
+	for _, name := range commonNames {
+		cutoff := earlier.next(revocable.HolderOf(name, own[0]), time.Now())
+		r.cutoffs = append(r.cutoffs, cutoff)
+		r.names = append(r.names, cutoff.Name().String())
+	}
+}
+
+func commonNamesOf(client *config.Client) (names []string) {
+	for _, m := range client.Match {
+		if name := issued.CommonName(m); name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
+	return names
 }
 
 func (r *userRevocation) close() {
@@ -121,6 +147,11 @@ func (r *userRevocation) report(s streams) {
 		return
 	}
 	names := slices.Clone(r.names)
+	for i, name := range names {
+		if _, is := revocable.CutoffOf(revocable.Name(name)); is {
+			names[i] = "all earlier certificates (" + name + ")"
+		}
+	}
 	if r.done.Also != "" {
 		names = append(names, r.done.Also)
 	}
@@ -134,6 +165,11 @@ func (r *userRevocation) report(s streams) {
 		fmt.Fprint(s.err, r.describeUnconfirmed(hosts.Silent))
 	}
 	fmt.Fprint(s.err, describeEndedSessions(*r.done), describeNamesakes(*r.done, configFlag(message.ShellWord(r.file))), describeUnshared(*r.done))
+	if hosts := outdatedHosts(*r.done); hosts != "" && len(r.cutoffs) > 0 {
+		fmt.Fprintf(s.err, "warning: kuberelay on %s is v0.15.0 or earlier. Until you upgrade and restart it, only the certificates on record are revoked there.\n", hosts)
+	} else {
+		fmt.Fprint(s.err, describeOutdated(*r.done))
+	}
 }
 
 // describeUnconfirmed gives the commands for the hosts that have not responded, where this command would be refused.
@@ -150,12 +186,38 @@ func (r *userRevocation) describeUnconfirmed(hosts []string) string {
 	return b.String()
 }
 
-// incomplete returns an error if the record of certificates may lack one of the user's.
+// incomplete returns an error if the user may still be served, now or after a restart.
 func (r *userRevocation) incomplete() error {
-	if r.unreadable == nil {
+	if r.done == nil {
+		return r.unrecordedError(false)
+	}
+	outdated := outdatedHosts(*r.done)
+	err := r.unrecordedError(len(r.cutoffs) > 0 && outdated == "")
+	if err != nil && len(r.cutoffs) > 0 && outdated != "" {
+		err = fmt.Errorf("%w, or upgrade and restart kuberelay on %s", err, outdated)
+	}
+	return errors.Join(leftToDo(*r.done, configFlag(message.ShellWord(r.file))), err, unsavedError(*r.done))
+}
+
+// unrecordedError returns an error if the record may lack a certificate that still works. cutOff says whether
+// all hosts that have responded apply the cutoffs.
+func (r *userRevocation) unrecordedError(cutOff bool) error {
+	var why string
+	switch copied := issued.CopyWarning(filepath.Dir(r.file)); {
+	case r.noRecord && r.otherCAs && r.replaces:
+		why = "none is on record, and a listener accepts those of another CA"
+	case cutOff:
+		return nil
+	case r.unreadable != nil:
+		why = "its record cannot be read: " + r.unreadable.Error()
+	case r.noRecord && r.replaces:
+		why = "none is on record"
+	case copied != "" && len(r.cutoffs) > 0 && r.replaces:
+		why = copied
+	default:
 		return nil
 	}
-	return fmt.Errorf("an earlier certificate may still work, because its record cannot be read: %w\n%s", r.unreadable, revokeUnrecorded)
+	return fmt.Errorf("an earlier certificate may still work, because %s\n%s", why, revokeUnrecorded)
 }
 
 const revokeUnrecorded = "Find the certificate's kuberelay/auth-id in the audit log, and pass it to kuberelay revoke"

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"net/http"
 	"path/filepath"
@@ -45,7 +46,7 @@ func newDecisions(b *base, cs *clients) (*decisions, error) {
 	d.webhook = d.newWebhook()
 	d.enforcer = enforce.New(enforce.Options{
 		Store: d.store, Access: &cs.access, Registry: &d.registry, Users: cs.users,
-		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add,
+		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add, Replaced: d.replacedCertificates(),
 	})
 	d.grants = grant.New(grant.Options{
 		Store: d.store, Access: &cs.access, Users: cs.users,
@@ -61,22 +62,36 @@ func newDecisions(b *base, cs *clients) (*decisions, error) {
 	d.enforcer.Grants = d.grants
 	d.revocations = revocation.New(d.enforcer, revocation.Options{
 		Store: d.store, Access: &cs.access, Aliases: d.grants.Aliases, Owner: d.ownerOf,
+		Certificate: func(name revocable.Name) (leaf, ca *x509.Certificate) { return new(d.recorded(name)).Chain() },
 	})
 	return d, nil
 }
 
-// ownerOf returns the client that has a token, or for which this host has issued a certificate; otherwise "".
+// ownerOf returns the client that has a token or the common name of a cutoff, or for which this host has issued a
+// certificate; otherwise "".
 func (d *decisions) ownerOf(name revocable.Name) string {
-	if name.Kind() == revocable.Certificate && d.options.ConfigFile != "" {
-		return issued.ClientOf(filepath.Dir(d.options.ConfigFile), name)
+	cutoff, isCutoff := revocable.CutoffOf(name)
+	owns := func(m identify.Match) bool {
+		if isCutoff {
+			return cutoff.Holder.Has(issued.CommonName(m))
+		}
+		return m.TokenSHA256 != "" && revocable.OfToken(m.TokenSHA256) == name
 	}
 	clients := d.current.Load().config.Clients
 	for i := range clients {
-		if slices.ContainsFunc(clients[i].Match, func(m identify.Match) bool { return m.TokenSHA256 != "" && revocable.OfToken(m.TokenSHA256) == name }) {
+		if slices.ContainsFunc(clients[i].Match, owns) {
 			return clients[i].Name
 		}
 	}
-	return ""
+	return d.recorded(name).Client
+}
+
+// recorded returns the certificate that has a name; the zero value if none is on record.
+func (d *decisions) recorded(name revocable.Name) issued.Certificate {
+	if name.Kind() != revocable.Certificate || d.options.ConfigFile == "" {
+		return issued.Certificate{}
+	}
+	return issued.Find(filepath.Dir(d.options.ConfigFile), name)
 }
 
 func (d *decisions) newWebhook() *webhook.Notifier {
@@ -120,6 +135,7 @@ func (d *decisions) keepStateFile(ctx context.Context) (restored bool, err error
 			return false, err
 		}
 	}
+	d.followLoss()
 	restored, err = d.store.Keep()
 	if restored { // any write may have adopted a backup, even one that changes no access
 		err = errors.Join(err, d.applyBackup(ctx))

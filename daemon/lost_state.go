@@ -3,11 +3,13 @@ package daemon
 import (
 	"os"
 	"path/filepath"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/issued"
 )
 
 // lostState labels the entry in which [files] reports the error from [decision.Loss].
@@ -16,7 +18,8 @@ const lostState = "earlier state"
 // ensureStateFile creates the state file if it is missing and the installation has its own CA. A later start
 // can then tell a lost file from a file that was never needed. If the CA has a record of issued
 // certificates, the file is marked as lost already, as happens when only the configuration directory is
-// restored from a backup.
+// restored from a backup. A host with only a copy of that record also has no file when it joins, so it is marked
+// only if some certificate was replaced.
 func (b *base) ensureStateFile() {
 	dir := filepath.Dir(b.options.ConfigFile)
 	path := b.initial.StateFile
@@ -25,8 +28,38 @@ func (b *base) ensureStateFile() {
 	if !hasOwnCA || !decision.Missing(path) {
 		return
 	}
-	if err := decision.Create(path, authority.HasRecord(dir)); err != nil {
+	if err := decision.Create(path, authority.HasRecord(dir) || len(b.replacedOnRecord()) > 0); err != nil {
 		b.log.Error("the state file is missing, with any revocations, and cannot be created", zap.Error(err))
+	}
+}
+
+func (b *base) replacedOnRecord() map[string]bool {
+	all, _ := issued.Read(filepath.Dir(b.options.ConfigFile)) // kuberelay doctor reports a record that cannot be read
+	return issued.Replaced(all, time.Now())
+}
+
+// replacedCertificates returns the certificates to refuse at a start, because their revocations may be lost. A state
+// that lists a peer has that peer's revocations.
+func (d *decisions) replacedCertificates() map[string]bool {
+	if !d.store.HasFile() || decision.Loss(d.initial.StateFile) == nil || len(d.store.Snapshot().Peers) > 0 {
+		return nil
+	}
+	return d.replacedOnRecord()
+}
+
+// followLoss serves the replaced certificates once the loss of the state file is no longer marked. A host with only a
+// copy of the record removes the mark itself, when it has the revocations of a peer.
+func (d *decisions) followLoss() {
+	path := d.initial.StateFile
+	if decision.Loss(path) == nil {
+		d.enforcer.ServeReplaced()
+		return
+	}
+	if d.enforcer.Peers.Informed() && authority.RecordIsElsewhere(filepath.Dir(d.options.ConfigFile)) {
+		d.enforcer.Exchange()
+		if d.store.Flush() == nil {
+			_ = decision.ForgetLoss(path) // the status asks the operator to delete it
+		}
 	}
 }
 

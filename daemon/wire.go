@@ -90,7 +90,8 @@ func (d *Daemon) controlOptions() admin.ControlOptions {
 	return admin.ControlOptions{
 		Options: d.adminOptions(),
 		Operations: admin.Operations{
-			Reload: d.reloader.reload, Compare: d.reloader.compare, Order: d.decisions.revoke, LogLevel: d.reloader.setLogLevel,
+			Reload: d.reloader.reload, Compare: d.reloader.compare, LogLevel: d.reloader.setLogLevel,
+			Order: d.decisions.revoke, CheckOrder: d.decisions.revocations.CheckOrder,
 			Approve: grants.Approve, Deny: grants.Deny, Sessions: d.decisions.handleSessions, DrainHost: d.host.drain,
 			LastChange: func() admin.Change { return d.reloader.state.Load().change },
 			RemoveHost: func(ctx context.Context, host string, on bool) (admin.HostRemoval, error) {
@@ -101,6 +102,7 @@ func (d *Daemon) controlOptions() admin.ControlOptions {
 			},
 		},
 		NameOfToken: func(text string) string { return access.Load().Directory.NameOfToken(text) },
+		UserOfToken: func(text string) (string, error) { return access.Load().Directory.AccountOfToken(text) },
 		Scrub:       func(text string) string { return access.Load().Directory.Scrub(text) },
 		Intended:    func(o admin.Operated) error { return observe.BeforeOperation(access.Load().Audit, o) },
 		Operated:    func(o admin.Operated) { observe.Operation(access.Load().Audit, o) },

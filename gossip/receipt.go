@@ -29,9 +29,11 @@ type Receipt struct {
 	Unsaved bool
 	// Mistimed is true if the decision has no effect because of the node's clock.
 	Mistimed bool
-	// Similar is a caller who is still served, and whose name differs from a revoked one only in
-	// letter case.
+	// Similar is a caller who is still served, and may be who a revocation means.
 	Similar string
+	// FollowsPeople is true if the node's revocations follow a person to another spelling, address or uid, and
+	// know cutoffs of certificates. Those of v0.15.0 do not.
+	FollowsPeople bool
 }
 
 // receiptTTL is how long receipts are collected after a decision.
@@ -70,7 +72,7 @@ func (ds *decisions) receive(r *wire.Receipt) {
 	all.byNode[r.GetNode()] = Receipt{
 		Node: r.GetNode(), Unknown: r.GetUnknown(), Used: r.GetUsed(), Unsaved: r.GetUnsaved(), Mistimed: r.GetMistimed(),
 		Ended: int(min(r.GetEnded(), math.MaxInt32)), Open: int(min(r.GetOpen(), math.MaxInt32)),
-		Similar: wire.Cut(r.GetSimilar(), wire.MaxPerson),
+		Similar: wire.Cut(r.GetSimilar(), wire.MaxPerson), FollowsPeople: r.GetFollowsPeople(),
 	}
 	close(all.changed)
 	all.changed = make(chan struct{})
@@ -84,6 +86,7 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 		Node: m.name, Kind: enumNumber[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
 		Unknown: r.Unknown, Ended: uint64(max(0, r.Ended)), Open: uint64(max(0, r.Open)), Used: r.Used,
 		Unsaved: r.Unsaved, Mistimed: r.Mistimed, AtMs: wire.Milliseconds(i.At), Similar: wire.Cut(r.Similar, wire.MaxPerson),
+		FollowsPeople: r.FollowsPeople,
 	}}))
 }
 

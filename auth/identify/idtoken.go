@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
@@ -11,6 +12,7 @@ import (
 
 // idToken is an ID token whose signature, issuer and times were verified.
 type idToken struct {
+	sum     digest
 	issuer  *Issuer
 	keys    *keySet // the keys that verified the token
 	subject string  // see subjectIn
@@ -19,6 +21,8 @@ type idToken struct {
 	expires       time.Time
 	claims        map[string]claim
 	size          int // the bytes of the token and of its claims' names
+
+	sighted atomic.Int64 // when [Directory.Served] last noted the token, in Unix time
 }
 
 // bytes is how much memory the token takes, roughly: its claims and their strings.

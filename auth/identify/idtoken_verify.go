@@ -48,6 +48,7 @@ func (d *Directory) idToken(ctx context.Context, token string, sum digest, accep
 	if refusal != nil {
 		return nil, refusal
 	}
+	verified.sum = sum
 	d.oidc.verified.put(sum, verified)
 	return verified, nil
 }

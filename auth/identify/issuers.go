@@ -16,6 +16,7 @@ const maxTokenCacheBytes = 64 << 20
 type Issuers struct {
 	now      func() time.Time
 	verified *tokenCache
+	served   sightings
 
 	// Close cancels ctx, and then waits for the fetches.
 	ctx     context.Context

@@ -105,7 +105,17 @@ func (m *Minter) verify(token string) *minted {
 	if want := m.mac(signed); !hmac.Equal(want[:], given[:n]) {
 		return nil
 	}
-	payload, err := strict64.DecodeString(signed[len(mintedPrefix):])
+	return parseMinted(token)
+}
+
+// parseMinted returns the content of a minted token without verifying it; nil for other text.
+func parseMinted(token string) *minted {
+	rest, isMinted := strings.CutPrefix(token, mintedPrefix)
+	encoded, _, signed := strings.Cut(rest, ".")
+	if !isMinted || !signed {
+		return nil
+	}
+	payload, err := strict64.DecodeString(encoded)
 	if err != nil || len(payload) <= mintedHeaderSize {
 		return nil
 	}

@@ -49,7 +49,23 @@ func (d *Directory) entriesOf(client string) []revocable.Entry {
 
 // Record adds the credentials for which a revoked name stands to that revocation's record, unless that is complete.
 // A client with people has none, because its revocation does not refuse them under other clients.
+//
+// Even a complete record gains what this process has learned about its entries: the subject that it has served under
+// an address, and the client that matches a Unix user by number.
 func (d *Directory) Record(name string, record revocable.Record) revocable.Record {
+	record = d.recordConfigured(name, record)
+	var learned []revocable.Entry
+	for _, e := range record.Entries() {
+		if e.Source == revocable.FromIDToken {
+			learned = append(learned, d.servedAs(e)...)
+		} else if e.Source == revocable.FromUnixUser {
+			learned = append(learned, d.ownClients(e.Name)...)
+		}
+	}
+	return record.With(learned...)
+}
+
+func (d *Directory) recordConfigured(name string, record revocable.Record) revocable.Record {
 	client, person, isPerson := revocable.Name(name).Split()
 	_, configured := d.names[client]
 	switch {
@@ -81,7 +97,7 @@ func (d *Directory) recordPerson(client, person string, record revocable.Record)
 // underCurrentName returns the credentials that a recorded person's name stands for in their client now. Its name,
 // its prefix and its sources may have changed.
 func (d *Directory) underCurrentName(client string, record revocable.Record) (current []revocable.Entry) {
-	entries := record.Entries()
+	entries := slices.DeleteFunc(record.Entries(), revocable.IsLearned)
 	if len(entries) == 0 {
 		return nil
 	}

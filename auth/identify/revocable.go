@@ -2,7 +2,6 @@ package identify
 
 import (
 	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,10 +20,7 @@ func (d *Directory) NameOfToken(text string) string {
 	if _, client := d.names[text]; client {
 		return text
 	}
-	token, certain := strings.CutPrefix(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), "Bearer ")
-	if kind, id, _ := revocable.Name(token).Credential(); kind == revocable.Token {
-		token = id
-	}
+	token, certain := tokenIn(text)
 	entry := tokenEntry{sum: sha256.Sum256([]byte(token))}
 	if d.tokens[entry.sum] == nil {
 		if name := d.nameOfIssued(token); name != "" {
@@ -37,6 +33,15 @@ func (d *Directory) NameOfToken(text string) string {
 	return entry.id()
 }
 
+// tokenIn returns what may be a token in an operator's input, and whether the input says that it is one.
+func tokenIn(text string) (token string, certain bool) {
+	token, certain = strings.CutPrefix(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), "Bearer ")
+	if kind, id, _ := revocable.Name(token).Credential(); kind == revocable.Token {
+		token = id
+	}
+	return token, certain
+}
+
 // nameOfIssued returns the name of the user or subject for whom "kuberelay credential" or a
 // configured issuer has made a token. It returns "" for any other token.
 func (d *Directory) nameOfIssued(token string) string {
@@ -44,12 +49,12 @@ func (d *Directory) nameOfIssued(token string) string {
 	if len(parts) != 3 {
 		return ""
 	}
+	if m := parseMinted(token); m != nil {
+		return revocable.OfUID(m.uid).String()
+	}
 	payload, err := strict64.DecodeString(parts[1])
 	if err != nil {
 		return ""
-	}
-	if strings.HasPrefix(token, mintedPrefix) && len(payload) > mintedHeaderSize {
-		return (&uidEntry{uid: binary.BigEndian.Uint32(payload[16:])}).id()
 	}
 	issuer := unverifiedIssuer(token)
 	claims, err := parseClaims(payload)

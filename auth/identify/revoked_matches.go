@@ -36,7 +36,7 @@ func (r *RevokedPeople) Refusing(ctx context.Context, name string, record revoca
 		}
 		names = slices.Concat(names, i.Names(r.d), r.Of(i))
 		if c.method() != Certificate {
-			names = append(names, i.Evidence()...)
+			names = append(names, slices.DeleteFunc(i.Evidence(), r.SparesNumber)...)
 		}
 	}
 	slices.Sort(names)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
@@ -70,8 +71,8 @@ func namingsOf(c *Client, issuers []IssuerConfig) (all []naming) {
 }
 
 // RevokedPeople finds revocations that were made under a caller's earlier name. A name changes when
-// the person moves to another group, or when the client is renamed. RevokedPeople is immutable, and
-// a nil one has no revocations.
+// the person moves to another group, or when the client is renamed. RevokedPeople is safe for
+// concurrent use, and a nil one has no revocations.
 type RevokedPeople struct {
 	d      *Directory
 	claims []string // the claims that the keys of byKey can have
@@ -79,9 +80,14 @@ type RevokedPeople struct {
 	byUID  map[uint32][]string
 	byUser map[string][]string // see [RevokedPeople.ResolveUsers]
 
+	cutoffs   map[revocable.Holder][]revocable.Cutoff
+	unrevoked func() *unrevokedCache // see [RevokedPeople.Refuses]
+
 	// From the records: see [Directory.Revoked].
 	byEntry        map[revocable.Entry][]string
-	recordedClaims []string // the claims that the keys of byEntry have
+	recordedClaims []string        // the claims that the keys of byEntry have
+	accounts       []string        // the Unix users in the records of revoked uids
+	onlyAccounts   map[string]bool // see [RevokedPeople.SparesNumber]
 }
 
 // RevokedPeople indexes revoked names.
@@ -91,7 +97,7 @@ type RevokedPeople struct {
 // name in CLIENT's own issuers and kinds of credentials. If CLIENT has been removed or has no people, the
 // origin of the name is unknown, so the revocation applies to everybody whose credential has that name.
 // The same holds for the revocation of a whole client that has been removed, because a client usually has
-// its user's name.
+// its user's name. The letter case of an ID token's e-mail address or login name does not matter.
 func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 	r := d.indexNames(revoked)
 	r.indexUIDs()
@@ -102,6 +108,8 @@ func (d *Directory) indexNames(revoked iter.Seq[string]) *RevokedPeople {
 	r := &RevokedPeople{
 		d: d, claims: slices.Clone(usualClaims),
 		byKey: make(map[personKey][]string), byUID: make(map[uint32][]string), byUser: make(map[string][]string),
+		cutoffs:   make(map[revocable.Holder][]revocable.Cutoff),
+		unrevoked: sync.OnceValue(func() *unrevokedCache { return new(unrevokedCache) }),
 	}
 	for _, n := range d.allNamings {
 		if n.claim != "" && !slices.Contains(r.claims, n.claim) {
@@ -109,6 +117,9 @@ func (d *Directory) indexNames(revoked iter.Seq[string]) *RevokedPeople {
 		}
 	}
 	for name := range revoked {
+		if c, is := revocable.CutoffOf(revocable.Name(name)); is {
+			r.cutoffs[c.Holder] = append(r.cutoffs[c.Holder], c)
+		}
 		client, person, isPerson := revocable.Name(name).Split()
 		_, configured := d.names[client]
 		isClient := configured && !isPerson
@@ -199,6 +210,7 @@ func (r *RevokedPeople) addEverywhere(name, revoked string) {
 }
 
 func (r *RevokedPeople) add(k personKey, revoked string) {
+	k.name = fold(k.claim, k.name)
 	if k.name != "" && !slices.Contains(r.byKey[k], revoked) {
 		r.byKey[k] = append(r.byKey[k], revoked)
 	}
@@ -207,7 +219,7 @@ func (r *RevokedPeople) add(k personKey, revoked string) {
 // Of returns the revoked names that concern an identity's person. An e-mail address counts even if it
 // is not verified: whoever claims a revoked one only locks themselves out.
 func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
-	if r == nil || len(r.byKey)+len(r.byEntry) == 0 {
+	if r == nil || len(r.byKey)+len(r.byEntry)+len(r.cutoffs) == 0 {
 		return nil
 	}
 	for _, e := range i.credentials {
@@ -215,14 +227,28 @@ func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
 		switch e := e.(type) {
 		case *idToken:
 			for _, claim := range r.claims {
-				revoked = append(revoked, r.byKey[personKey{e.issuer.url, claim, e.claims[claim].text()}]...)
+				revoked = append(revoked, r.byKey[keyOfClaim(e.issuer.url, claim, e.claims[claim].text())]...)
 			}
 		case *certificate:
 			revoked = append(revoked, r.byKey[personKey{source: fromCertificates, name: e.leaf.Subject.CommonName}]...)
+			revoked = append(revoked, r.cuttingOff(e)...)
 		}
 		if uid, is := uidIn(e); is {
 			m, _ := r.d.system.members.last(uid)
 			revoked = slices.Concat(revoked, r.byUID[uid], r.ofUID(uid), r.ofUser(m.name))
+		}
+	}
+	return revoked
+}
+
+// cuttingOff returns the revoked cutoffs that cover a certificate.
+func (r *RevokedPeople) cuttingOff(c *certificate) (revoked []string) {
+	if len(r.cutoffs) == 0 || c.issuer == nil { // see certificateNamed
+		return nil
+	}
+	for _, cutoff := range r.cutoffs[revocable.HolderOf(c.leaf.Subject.CommonName, c.issuer)] {
+		if c.leaf.NotBefore.Before(cutoff.Time) {
+			revoked = append(revoked, cutoff.Name().String())
 		}
 	}
 	return revoked
@@ -245,7 +271,7 @@ func (r *RevokedPeople) OfMethod(name string, method Method) (revoked []string) 
 		name := strings.TrimPrefix(person, n.prefix)
 		entry := n.entry(name)
 		entry.Audience = n.audience
-		revoked = slices.Concat(revoked, r.byKey[personKey{n.source, n.claim, name}], r.recording(entry))
+		revoked = slices.Concat(revoked, r.byKey[keyOfClaim(n.source, n.claim, name)], r.recording(entry))
 	}
 	return revoked
 }

@@ -13,10 +13,14 @@ import (
 func (d *Directory) Revoked(records map[string]revocable.Record) *RevokedPeople {
 	r := d.indexNames(maps.Keys(records))
 	r.byEntry = make(map[revocable.Entry][]string)
+	r.onlyAccounts = make(map[string]bool)
 	for _, name := range slices.Sorted(maps.Keys(records)) {
 		record := records[name]
 		if client, _, isPerson := revocable.Name(name).Split(); isPerson {
 			record = record.With(d.underCurrentName(client, record)...)
+		}
+		if uid, is := revocable.Name(name).UID(); is {
+			r.indexAccounts(name, uid, record)
 		}
 		for _, e := range record.Entries() {
 			r.addEntry(e, name)
@@ -27,6 +31,18 @@ func (d *Directory) Revoked(records map[string]revocable.Record) *RevokedPeople 
 }
 
 func (r *RevokedPeople) addEntry(e revocable.Entry, revoked string) {
+	if e.Source == revocable.FromUID {
+		uid, ok := revocable.OfCredential(revocable.UID, e.Name).UID()
+		if ok && (e.Client == "" || e.Client == r.d.numbers[uid]) {
+			r.byUID[uid] = append(r.byUID[uid], revoked)
+		}
+		return
+	}
+	if e.Source == revocable.FromSubject {
+		e.Source = revocable.FromIDToken
+		e.Claim = "sub"
+	}
+	e.Name = fold(e.Claim, e.Name)
 	r.byEntry[e] = append(r.byEntry[e], revoked)
 	if e.Source == revocable.FromUnixUser {
 		r.byUser[e.Name] = append(r.byUser[e.Name], revoked)
@@ -38,6 +54,7 @@ func (r *RevokedPeople) addEntry(e revocable.Entry, revoked string) {
 
 // recording returns the revoked names whose record has an entry. An ID token may be recorded for all audiences.
 func (r *RevokedPeople) recording(e revocable.Entry) []string {
+	e.Name = fold(e.Claim, e.Name)
 	revoked := r.byEntry[e]
 	if e.Audience == "" {
 		return revoked

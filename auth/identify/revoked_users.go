@@ -75,14 +75,21 @@ func (u *revokedUsers) start(names []string, changed func()) (pending []*userLoo
 }
 
 // ResolveUsers looks up the uids of the Unix users that a revoked name or its record covers, so that
-// [RevokedPeople.Of] finds them under a client that is matched by a numeric uid. Call it after a
-// revocation, and every 30 seconds. It waits only for a name's first lookup, until that has lasted for wait.
-// If a uid changes, another goroutine calls changed. A failed lookup refuses nobody.
+// [RevokedPeople.Of] finds them under a client that is matched by a numeric uid, and for [Directory.LocalUID]. Call
+// it after a revocation, and every 30 seconds. It waits only for a name's first lookup, until that has lasted for
+// wait. If a uid changes, another goroutine calls changed. A failed lookup refuses nobody.
 func (r *RevokedPeople) ResolveUsers(wait time.Duration, changed func()) {
-	if r == nil || len(r.byUser) == 0 || !r.d.hasUIDClient() {
+	if r == nil {
 		return
 	}
-	for _, lookup := range r.d.system.revoked.start(slices.Collect(maps.Keys(r.byUser)), changed) {
+	names := r.accounts
+	if r.d.hasUIDClient() {
+		names = slices.Collect(maps.Keys(r.byUser))
+	}
+	if len(names) == 0 {
+		return
+	}
+	for _, lookup := range r.d.system.revoked.start(names, changed) {
 		if left := wait - time.Since(lookup.began); left > 0 {
 			select {
 			case <-lookup.done:

@@ -1127,9 +1127,11 @@ type Receipt struct {
 	Mistimed bool `protobuf:"varint,10,opt,name=mistimed,proto3" json:"mistimed,omitempty"`
 	// at_ms is that of the verdict. It tells the steps of a GRANT apart.
 	AtMs uint64 `protobuf:"varint,11,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	// similar is a caller who is still served, and whose name differs from a revoked one
-	// only in letter case.
-	Similar       string `protobuf:"bytes,12,opt,name=similar,proto3" json:"similar,omitempty"`
+	// similar is a caller who is still served, and may be who a revocation means.
+	Similar string `protobuf:"bytes,12,opt,name=similar,proto3" json:"similar,omitempty"`
+	// follows_people is true if the node's revocations follow a person to another spelling,
+	// address or uid, and know cutoffs of certificates. Releases up to v0.15.0 omit it.
+	FollowsPeople bool `protobuf:"varint,13,opt,name=follows_people,json=followsPeople,proto3" json:"follows_people,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1246,6 +1248,13 @@ func (x *Receipt) GetSimilar() string {
 		return x.Similar
 	}
 	return ""
+}
+
+func (x *Receipt) GetFollowsPeople() bool {
+	if x != nil {
+		return x.FollowsPeople
+	}
+	return false
 }
 
 // Report says how much of their limits clients use on a node. It goes from that node to
@@ -1549,7 +1558,7 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"approvedBy\x12\x1c\n" +
 	"\taddresses\x18\t \x01(\tR\taddresses\x12\x16\n" +
 	"\x06covers\x18\n" +
-	" \x03(\fR\x06covers\"\xc1\x02\n" +
+	" \x03(\fR\x06covers\"\xe8\x02\n" +
 	"\aReceipt\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
@@ -1563,7 +1572,8 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\bmistimed\x18\n" +
 	" \x01(\bR\bmistimed\x12\x13\n" +
 	"\x05at_ms\x18\v \x01(\x04R\x04atMs\x12\x18\n" +
-	"\asimilar\x18\f \x01(\tR\asimilar\"u\n" +
+	"\asimilar\x18\f \x01(\tR\asimilar\x12%\n" +
+	"\x0efollows_people\x18\r \x01(\bR\rfollowsPeople\"u\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +

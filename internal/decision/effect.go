@@ -15,7 +15,7 @@ type Effect struct {
 	Open  int  // requests and streams that stay at a drained upstream until they end
 	Used  bool // the client was recently active, or the drained upstream still gets requests
 
-	Similar string // a caller who is still served, and whose name differs only in letter case
+	Similar string // a caller who is still served, and may be who was meant: see [admin.Revoked]
 }
 
 // Target returns what a change is about.

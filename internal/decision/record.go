@@ -1,6 +1,7 @@
 package decision
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,13 +9,17 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
-// recordOf returns the record of a revocation that is in effect, or an empty one.
-func (s State) recordOf(name string, now time.Time) revocable.Record {
+// revocationOf returns the revocation of a name that is in effect, or the zero value.
+func (s State) revocationOf(name string, now time.Time) Revocation {
 	i := slices.IndexFunc(s.Revoked, func(r Revocation) bool { return r.Client == name && !r.expired(now) })
 	if i < 0 {
-		return ""
+		return Revocation{}
 	}
-	return s.Revoked[i].Covers
+	return s.Revoked[i]
+}
+
+func (s State) recordOf(name string, now time.Time) revocable.Record {
+	return s.revocationOf(name, now).Covers
 }
 
 // RecordOf returns the record of a revoked name.
@@ -22,13 +27,42 @@ func (s *Store) RecordOf(name string) revocable.Record {
 	return s.Snapshot().recordOf(name, time.Now())
 }
 
-// Records returns the record of each revoked name.
+// CoversHere returns [Revocation.CoversHere] for a revoked name.
+func (s *Store) CoversHere(name string) revocable.Record {
+	return s.Snapshot().revocationOf(name, time.Now()).CoversHere()
+}
+
+// Records returns what each revoked name covers on this host: its record, and its [Revocation.UID].
 func (s State) Records() map[string]revocable.Record {
 	records := make(map[string]revocable.Record, len(s.Revoked))
 	for _, r := range s.Revoked {
-		records[r.Client] = r.Covers
+		records[r.Client] = r.CoversHere()
 	}
 	return records
+}
+
+// CoversHere returns the record, with an entry for [Revocation.UID].
+func (r Revocation) CoversHere() revocable.Record {
+	if r.UID == 0 {
+		return r.Covers
+	}
+	return r.Covers.With(revocable.UIDEntry(r.UID, ""))
+}
+
+// SetUIDs sets [Revocation.UID] for the given names, if those are revoked. They are saved soon.
+func (s *Store) SetUIDs(uids map[string]uint32) {
+	s.changeSoon(func(next *State) {
+		for i, r := range next.Revoked {
+			next.Revoked[i].UID = cmp.Or(r.UID, uids[r.Client])
+		}
+	})
+}
+
+// forgetUIDs is for a state that another host has written.
+func (s *State) forgetUIDs() {
+	for i := range s.Revoked {
+		s.Revoked[i].UID = 0
+	}
 }
 
 // AddToRecords merges words into the records of the given names, if those are revoked. They are saved soon.
@@ -44,7 +78,7 @@ func (s *Store) AddToRecords(words map[string]revocable.Record) {
 func (s State) RecordedSince(before State) (names []string) {
 	was := before.Records()
 	for _, r := range s.Revoked {
-		if record, revoked := was[r.Client]; revoked && record != r.Covers {
+		if record, revoked := was[r.Client]; revoked && record != r.CoversHere() {
 			names = append(names, r.Client)
 		}
 	}
@@ -72,12 +106,14 @@ func (s State) ShareRecords(peers []gossip.Intent, now time.Time) (longer []goss
 	return longer
 }
 
-// Unshared returns how many entries of a name's record have not fit into the decision that the peers know.
+// Unshared returns how many entries of a name's record have not fit into the decision that the peers know. It omits
+// those that a host learns after the decision, which may not have been sent yet.
 func (s State) Unshared(name string) int {
 	sent := s.latest()[subject{gossip.Revoke, gossip.ClientID(name)}]
 	if !sent.On {
 		return 0
 	}
 	whole := sent.Covers.Merge(s.recordOf(name, time.Now()))
-	return len(whole.Entries()) - len(sent.Covers.Entries())
+	count := func(r revocable.Record) int { return len(slices.DeleteFunc(r.Entries(), revocable.IsLearned)) }
+	return count(whole) - count(sent.Covers)
 }

@@ -60,6 +60,9 @@ type Revocation struct {
 	Reason string    `json:"reason,omitempty"`
 	// Covers loses no entry until the revocation ends. Releases up to v0.11.0 drop it when they save.
 	Covers revocable.Record `json:"covers,omitempty"`
+	// UID is the number that the account of a revoked uid has had on this host, so that it stays refused under a new
+	// name. 0 means unknown. It is not sent to the peers.
+	UID uint32 `json:"uid,omitempty"`
 }
 
 // intent returns the revocation in gossip's form.
@@ -202,6 +205,7 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 		i, found := latest[subject{gossip.Revoke, gossip.ClientID(r.Client)}]
 		if r.expired(now) { // the name may have been revoked anew
 			r.Covers = ""
+			r.UID = 0
 		}
 		switch {
 		case found && !holds(i, now):
@@ -218,7 +222,7 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 		client, configured := k.client(i)
 		if configured && !have[client] {
 			have[client] = true
-			revoked = append(revoked, Revocation{client, now.UTC(), i.Until, i.Reason, i.Covers})
+			revoked = append(revoked, Revocation{Client: client, Since: now.UTC(), Until: i.Until, Reason: i.Reason, Covers: i.Covers})
 		}
 	}
 	s.Revoked = revoked

@@ -42,6 +42,9 @@ func Open(path string, log *zap.Logger, p stall.Subject) (*Store, error) {
 	if s.state.Host != s.host || time.Now().Before(s.state.Recorded.Add(-MaxSkew)) {
 		s.state.forgetGrants()
 	}
+	if s.state.Host != s.host {
+		s.state.forgetUIDs()
+	}
 	s.file.state = s.state
 	s.backups.initial = s.state.Recorded
 	return s, nil

@@ -1,6 +1,7 @@
 package decision
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -73,7 +74,9 @@ func (s *Store) RevokeAll(all []Revocation) error {
 		for _, r := range all {
 			r.Since = time.Now().UTC()
 			r.Until = r.Until.Truncate(time.Millisecond).UTC() // the precision that peers have
-			r.Covers = r.Covers.Merge(next.recordOf(r.Client, r.Since))
+			earlier := next.revocationOf(r.Client, r.Since)
+			r.Covers = r.Covers.Merge(earlier.Covers)
+			r.UID = cmp.Or(earlier.UID, r.UID)
 			next.Revoked = slices.DeleteFunc(next.Revoked, func(old Revocation) bool { return old.Client == r.Client })
 			next.Revoked = append(next.Revoked, r)
 			next.queue(r.intent())
@@ -171,6 +174,9 @@ func (s *Store) signal() {
 	default:
 	}
 }
+
+// HasFile reports whether the decisions are saved in a state file.
+func (s *Store) HasFile() bool { return s.path != "" }
 
 // Snapshot is the current state.
 func (s *Store) Snapshot() State {

@@ -53,7 +53,7 @@ func TestACertificatesClientIsFoundByItsName(t *testing.T) {
 	for name, want := range map[revocable.Name]string{
 		name: "alice", name + "@8f42ba8c": "alice", name + "@00000000": "", "certificate:1f": "", "certificate:../x": "",
 	} {
-		if got := ClientOf("testdata/version1", name); got != want {
+		if got := Find("testdata/version1", name).Client; got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}

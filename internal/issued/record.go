@@ -2,8 +2,9 @@
 // and finds out which of them still work.
 //
 // The record is a directory beside the installation's CA, with one file for each certificate, so
-// commands that run at the same time need no lock. It contains no key. The daemon reads it only to name the owner
-// of a revoked certificate: deleting a file revokes nothing. Bundles copy the record to the other hosts.
+// commands that run at the same time need no lock. It contains no key. The daemon reads it only to describe a
+// revoked certificate, and after it has lost its state file: deleting a file revokes nothing. Bundles copy the record
+// to the other hosts.
 package issued
 
 import (
@@ -136,19 +137,40 @@ func Read(dir string) ([]Certificate, error) {
 	return all, errors.Join(problems...)
 }
 
-// ClientOf returns the client for which the certificate with the given name was issued; "" if it is not on record.
-func ClientOf(dir string, name revocable.Name) string {
+// Find returns the certificate with the given name; the zero value if it is not on record.
+func Find(dir string, name revocable.Name) Certificate {
 	_, id, _ := name.Credential()
 	hex, _, _ := strings.Cut(id, "@")
 	serial, ok := new(big.Int).SetString(hex, 16)
 	if !ok {
-		return ""
+		return Certificate{}
 	}
 	c, err := read(filepath.Join(dir, Directory, serial.Text(16)+".json"))
 	if err != nil || !strings.HasPrefix(c.Name, name.String()) {
-		return ""
+		return Certificate{}
 	}
-	return c.Client
+	return c
+}
+
+// Chain returns the certificate and its CA.
+func (c *Certificate) Chain() (leaf, ca *x509.Certificate) { return c.leaf, c.authority }
+
+// Replaced returns the names of the unexpired certificates for whose common name a later one was issued. That may
+// also be the same user's second machine.
+func Replaced(all []Certificate, now time.Time) map[string]bool {
+	latest := make(map[string]time.Time)
+	for _, c := range all {
+		if c.IssuedAt.After(latest[c.CommonName]) {
+			latest[c.CommonName] = c.IssuedAt
+		}
+	}
+	replaced := make(map[string]bool)
+	for _, c := range all {
+		if c.IssuedAt.Before(latest[c.CommonName]) && now.Before(c.ExpiresAt) {
+			replaced[c.Name] = true
+		}
+	}
+	return replaced
 }
 
 func read(path string) (c Certificate, err error) {

@@ -47,6 +47,12 @@ func (s State) MayWork() bool { return s == Valid || s == Expiring || s == Unkno
 func Assess(all []Certificate, cfg *config.Configuration, status *admin.Status, now time.Time) {
 	a := assessor{now: now, clients: clientsByCommonName(cfg)}
 	a.revocations, a.complete = revocationsIn(status)
+	a.cutoffs = make(map[revocable.Holder][]string)
+	for name := range a.revocations {
+		if cutoff, is := revocable.CutoffOf(revocable.Name(name)); is {
+			a.cutoffs[cutoff.Holder] = append(a.cutoffs[cutoff.Holder], name)
+		}
+	}
 	for i := range cfg.Listeners {
 		if t := cfg.Listeners[i].TLS; t != nil {
 			// kuberelay check reports a file that cannot be used.
@@ -75,8 +81,9 @@ type assessor struct {
 	clients     map[string]*config.Client // by common name
 	authorities []*x509.Certificate
 	lists       []*crl.Lists
-	revocations map[string]time.Time // end times by name; zero: until it is lifted
-	complete    bool                 // there are no other revocations
+	revocations map[string]time.Time          // end times by name; zero: until it is lifted
+	complete    bool                          // there are no other revocations
+	cutoffs     map[revocable.Holder][]string // the names of those among the revocations
 }
 
 func (a *assessor) state(c *Certificate) (_ State, revokedUntil time.Time) {
@@ -84,7 +91,9 @@ func (a *assessor) state(c *Certificate) (_ State, revokedUntil time.Time) {
 	withdrawn := func(l *crl.Lists) bool {
 		return errors.Is(l.Check([][]*x509.Certificate{{c.leaf, c.authority}}, a.now), crl.ErrRevoked)
 	}
-	until, revoked := a.revoked(c.Name, c.serial())
+	cutoffs := slices.Clone(a.cutoffs[revocable.HolderOf(c.CommonName, c.authority)])
+	cutoffs = slices.DeleteFunc(cutoffs, func(name string) bool { return !c.CoveredBy(name) })
+	until, revoked := a.revoked(append(cutoffs, c.Name, c.serial())...)
 	clientUntil, clientRevoked := a.revoked(c.Client, c.person)
 	switch {
 	case !a.now.Before(c.ExpiresAt):
@@ -129,6 +138,9 @@ func (c *Certificate) serial() string {
 
 // CoveredBy reports whether revoking name would block the certificate. Call [Assess] first.
 func (c *Certificate) CoveredBy(name string) bool {
+	if cutoff, is := revocable.CutoffOf(revocable.Name(name)); is {
+		return cutoff.Covers(c.leaf, c.authority)
+	}
 	return slices.Contains([]string{c.Name, c.serial(), c.Client, c.person}, name)
 }
 

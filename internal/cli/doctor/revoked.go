@@ -34,12 +34,7 @@ func RevocationsOfClient(ctx context.Context, cfg *config.Configuration, status 
 func revocationsOfIdentities(clients *identify.Directory, status []admin.ClientStatus, all []identify.Identity) (names []string) {
 	access := accessOf(clients, status)
 	for _, id := range all {
-		names = append(names, admission.Revocations(access, &id, time.Now())...)
-		for _, c := range status { // only the process knows the later names of a revoked person's client
-			if id.Person != "" && c.RevokedAs != "" && c.Name == id.Name() {
-				names = append(names, c.RevokedAs)
-			}
-		}
+		names = slices.Concat(names, admission.Revocations(access, &id, time.Now()), access.Renamed[id.Name()])
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -47,8 +42,14 @@ func revocationsOfIdentities(clients *identify.Directory, status []admin.ClientS
 
 // accessOf rebuilds the revocations of a running process, so that the listeners' own check can be applied.
 func accessOf(clients *identify.Directory, status []admin.ClientStatus) *admission.Access {
-	a := &admission.Access{Directory: clients, Revoked: make(map[string]time.Time), Records: make(map[string]revocable.Record)}
+	a := &admission.Access{
+		Directory: clients, Revoked: make(map[string]time.Time),
+		Records: make(map[string]revocable.Record), Renamed: make(map[string][]string),
+	}
 	for _, c := range status {
+		if c.RevokedAs != "" { // only the process knows the later names of a revoked client, or of a revoked person's
+			a.Renamed[c.Name] = []string{c.RevokedAs}
+		}
 		if c.Revoked && c.RevokedAs == "" {
 			a.Revoked[c.Name] = c.RevokedUntil
 			a.Records[c.Name] = revocable.Record(c.Covers)

@@ -1,6 +1,7 @@
 package enforce
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -40,7 +41,8 @@ func (all *effects) take(of decision.Target) decision.Effect {
 }
 
 // Effect returns what the latest decision about a target has done on this host. The requests that
-// the decision has ended are counted by the first call only.
+// the decision has ended are counted by the first call only. Effect may wait briefly for the system's user
+// database, so the caller must not hold the lock on decisions.
 func (e *Enforcer) Effect(of decision.Target) decision.Effect {
 	effect := e.effects.take(of)
 	if of.Client != "" {
@@ -69,15 +71,43 @@ func (e *Enforcer) HasCalled(name string) bool {
 	return slices.ContainsFunc(callers(a), func(caller string) bool { return len(same.OfName(caller)) > 0 })
 }
 
-// similar returns a recently active person who is not revoked, and whose name differs from name only in
-// letter case; "" if there is none. Kubernetes treats the two names as different users.
+// similar returns the value of [admin.Revoked].Similar for a revoked name.
 func (e *Enforcer) similar(name string) string {
 	a := e.o.Access.Load()
-	name = a.Directory.Unprefixed(name)
-	for _, caller := range callers(a) {
+	if revocable.Name(name).Kind() == revocable.UID {
+		if _, known := a.Directory.LocalUID(a.Records[name]); known {
+			return ""
+		}
+		return e.Spared(name) // the account may have another name here
+	}
+	bare := a.Directory.Unprefixed(name)
+	spellings := slices.DeleteFunc(callers(a), func(caller string) bool {
 		theirs := a.Directory.Unprefixed(caller)
-		if theirs != name && strings.EqualFold(theirs, name) && a.RevocationOf(caller, time.Now()) == "" {
-			return caller
+		return theirs == bare || !strings.EqualFold(theirs, bare)
+	})
+	return firstServed(a, slices.Concat(spellings, a.Directory.OtherAddresses(a.Records[name])))
+}
+
+// Spared returns the client or person who has a revoked uid on this host, and is served because the revocation
+// means another account; "" if there is none. It waits briefly for the system's user database.
+func (e *Enforcer) Spared(name string) string {
+	a := e.o.Access.Load()
+	uid, _ := revocable.Name(name).UID()
+	if !a.RevokedPeople.SparesNumber(name) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), lookupWaitOfDecision)
+	defer cancel()
+	if slices.Contains(revocable.Accounts(a.Records[name]), a.Directory.AccountOf(ctx, uid)) {
+		return ""
+	}
+	return firstServed(a, a.Directory.NamesOfUser(uid))
+}
+
+func firstServed(a *admission.Access, names []string) string {
+	for _, name := range names {
+		if a.RevocationOf(name, time.Now()) == "" {
+			return name
 		}
 	}
 	return ""

@@ -27,7 +27,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// Options are the dependencies of an [Enforcer]. All except Pulse are required.
+// Options are the dependencies of an [Enforcer]. All except Pulse and Replaced are required.
 type Options struct {
 	Store    *decision.Store
 	Access   *atomic.Pointer[admission.Access] // only the enforcer stores to it
@@ -36,6 +36,9 @@ type Options struct {
 	Log      *zap.Logger
 	Pulse    stall.Subject // of the lock on decisions
 	Event    func(admin.Event)
+	// Replaced names certificates whose revocations this host may have lost. They are refused until the decisions of a
+	// peer are in effect, or until [Enforcer.ServeReplaced].
+	Replaced map[string]bool
 }
 
 // Grants manages access requests. The enforcer calls it while holding the lock on decisions.
@@ -62,6 +65,8 @@ type Enforcer struct {
 	deciding *lock.Mutex
 	applied  decision.State        // guarded by deciding: the decisions that are in effect
 	config   *config.Configuration // guarded by deciding; nil before the first Adopt
+	matches  func() *matchIndex    // guarded by deciding: those of the latest configuration
+	replaced map[string]bool       // guarded by deciding: see [Options]
 	clusters atomic.Pointer[[]*cluster.Cluster]
 	named    sync.Map                 // its keys are the names of all clients since the process started
 	removed  map[string]removedClient // guarded by deciding: see [Enforcer.rememberRemoved]
@@ -71,7 +76,7 @@ type Enforcer struct {
 // New returns an enforcer. [Enforcer.Adopt] puts the first configuration into force.
 func New(o Options) *Enforcer {
 	return &Enforcer{
-		Peers: new(peering.Mesh), o: o, applied: o.Store.Snapshot(), removed: make(map[string]removedClient),
+		Peers: new(peering.Mesh), o: o, applied: o.Store.Snapshot(), removed: make(map[string]removedClient), replaced: o.Replaced,
 		deciding: lock.New("a decision or a reload", decision.Timeout, o.Pulse.Beat("")),
 	}
 }
@@ -116,6 +121,9 @@ func (e *Enforcer) Reapply() {
 // Exchange takes the lock on decisions and calls [Enforcer.Commit]. It logs the error, since no operator is
 // waiting for it.
 func (e *Enforcer) Exchange() {
+	if e.Peers.Informed() { // asked first, so that the exchange includes those decisions
+		defer e.ServeReplaced()
+	}
 	defer e.resolveRevoked(lookupWaitOfDecision)
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
@@ -160,8 +168,11 @@ func (e *Enforcer) apply() {
 // do not allow. It returns the number of requests ended.
 func (e *Enforcer) publish(a *admission.Access) (ended int) {
 	a.Revoked = e.o.Store.Revocations()
-	a.Records = e.o.Store.Snapshot().Records()
+	state := e.o.Store.Snapshot()
+	a.Records = state.Records()
 	a.RevokedPeople = a.Directory.Revoked(a.Records)
+	a.Renamed = e.renamed(state.Revoked)
+	a.Replaced = e.replaced
 	e.o.Access.Store(a)
 	now := time.Now()
 	return e.o.Registry.Revoke(func(c *admission.Caller) error { return a.Review(c, now) })

@@ -1,6 +1,7 @@
 package enforce_test
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -54,6 +55,21 @@ if [ "$1" = -G ]; then echo $gid; else echo $user; fi
 	return filepath.Join(dir, "outage")
 }
 
+// renameAccount renames a user of [fakeAccounts], and their group. outage is that function's result.
+func renameAccount(t *testing.T, outage, from, to string) {
+	t.Helper()
+	for _, program := range []string{"getent", "id"} {
+		path := filepath.Join(filepath.Dir(outage), program)
+		script, err := os.ReadFile(path)
+		if err == nil {
+			err = os.WriteFile(path, bytes.ReplaceAll(script, []byte(from), []byte(to)), 0o755)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // host has the parts of a daemon that decide who is served. Without sockets, a test can call as any Unix user.
 type host struct {
 	*enforce.Enforcer
@@ -102,7 +118,7 @@ func (h *host) reload(cfg config.Configuration) {
 	cfg.Clients = slices.Clone(cfg.Clients)
 	for i, c := range cfg.Clients {
 		cfg.Clients[i].Match = slices.Clone(c.Match)
-		a.Clients[c.Name] = &admission.Client{Name: c.Name}
+		a.Clients[c.Name] = &admission.Client{Name: c.Name, Seen: new(admission.Seen)}
 	}
 	var err error
 	a.Directory, err = identify.NewDirectory(cfg.Identities(), identify.Options{Users: h.o.Users, Issuers: cfg.Issuers, OIDC: h.keys})
@@ -114,7 +130,17 @@ func (h *host) reload(cfg config.Configuration) {
 
 func (h *host) revoke(name string, until time.Time) {
 	h.t.Helper()
-	err := h.Decide(h.t.Context(), func() error { return errors.Join(h.Revoke(name, "", until, "has left"), h.Commit()) })
+	h.decide(func() error { return h.Revoke(name, enforce.Owner{}, until, "has left") })
+}
+
+func (h *host) lift(name string) {
+	h.t.Helper()
+	h.decide(func() error { return h.o.Store.Unrevoke(name) })
+}
+
+func (h *host) decide(change func() error) {
+	h.t.Helper()
+	err := h.Decide(h.t.Context(), func() error { return errors.Join(change(), h.Commit()) })
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -167,6 +193,7 @@ func (h *host) serves(c credential) bool {
 	if err != nil {
 		h.t.Fatal(err)
 	}
+	a.Directory.Served(&identity)
 	return true
 }
 

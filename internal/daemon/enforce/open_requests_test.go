@@ -80,7 +80,7 @@ func (e *testEnforcer) reload(clients ...config.Client) {
 func (e *testEnforcer) revoke(name string) {
 	e.t.Helper()
 	err := e.Decide(e.t.Context(), func() error {
-		if err := e.Revoke(name, "", time.Time{}, ""); err != nil {
+		if err := e.Revoke(name, Owner{}, time.Time{}, ""); err != nil {
 			return err
 		}
 		return e.Commit()

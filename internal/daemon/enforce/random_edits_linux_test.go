@@ -128,7 +128,8 @@ func (s *scenario) run() {
 	}
 }
 
-// check requires that a caller is refused exactly if their client's name is revoked, or a record has their credential.
+// check requires that a caller is refused exactly if their client has or had a revoked name, or a record has their
+// credential.
 func (s *scenario) check(h *host) {
 	s.t.Helper()
 	callers := [][2]string{{"kr-ann", "kr-ann"}, {"kr-ben", "kr-ben"}, {"kr-cid", "kr-cid"}}
@@ -146,7 +147,11 @@ func (s *scenario) check(h *host) {
 			isTheirs := func(e revocable.Entry) bool { return e.Name == s.kind.recordedName(user) }
 			byRecord = byRecord || slices.ContainsFunc(record.Entries(), isTheirs)
 		}
-		if served := h.serves(s.kind.credential(user, group)); served == (byName || byRecord) {
+		byEarlierName := len(h.o.Access.Load().Renamed[client.name]) > 0
+		if byEarlierName && !s.hadRevoked[user] {
+			s.t.Fatalf("the bystander %s has inherited a revocation; the records are %q", user, records)
+		}
+		if served := h.serves(s.kind.credential(user, group)); served == (byName || byEarlierName || byRecord) {
 			s.t.Fatalf("%s of client %s is served: %t; the records are %q", user, client.name, served, records)
 		}
 		if byRecord && user != "kr-ann" && !s.hadRevoked[user] {

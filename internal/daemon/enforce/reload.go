@@ -2,6 +2,7 @@ package enforce
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
@@ -21,8 +22,9 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters
 	a.Directory, _ = a.Directory.Renewed(e.o.Users)
 	a.Granted = e.Grants.Refresh()
 	renamed := e.followRenames(cfg)
-	recorded := e.fillRecords(a.Directory)
 	e.rememberRemoved(cfg, &a)
+	e.matches = sync.OnceValue(func() *matchIndex { return indexMatches(cfg) })
+	recorded := e.fillRecords(a.Directory)
 	e.config = cfg
 	for name := range a.Clients {
 		e.named.Store(name, nil)

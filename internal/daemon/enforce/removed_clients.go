@@ -29,7 +29,8 @@ func (e *Enforcer) rememberRemoved(cfg *config.Configuration, next *admission.Ac
 		if next.Clients[c.Name] != nil {
 			continue
 		}
-		removed := removedClient{record: e.o.Access.Load().Directory.Record(c.Name, "")}
+		d := e.o.Access.Load().Directory
+		removed := removedClient{record: e.matches().record(d, c.Name, d.Record(c.Name, ""))}
 		for _, m := range c.Match {
 			removed.matches = append(removed.matches, keyOf(m, e.config.Issuers))
 		}

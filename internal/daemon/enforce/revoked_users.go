@@ -20,11 +20,15 @@ func (e *Enforcer) resolveRevoked(wait time.Duration) {
 	}
 }
 
-// recheck ends the requests that are no longer allowed.
+// recheck records the result of a lookup, and ends the requests that are no longer allowed.
 func (e *Enforcer) recheck() {
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
-	if e.config != nil { // otherwise nothing is served yet
-		e.publish(new(*e.o.Access.Load()))
+	if e.config == nil { // nothing is served yet
+		return
 	}
+	if e.fillRecords(e.o.Access.Load().Directory) {
+		e.Apply()
+	}
+	e.publish(new(*e.o.Access.Load()))
 }

@@ -90,7 +90,7 @@ func revocationsOf(revoked *identify.RevokedPeople, name string) []string {
 // counts, as the revoked name itself does. A client's certificate or ID token may be a program's.
 func recordNames(revoked revocable.Name, record revocable.Record, approver string) bool {
 	return slices.ContainsFunc(record.Entries(), func(e revocable.Entry) bool {
-		if revoked.IsPerson() {
+		if revoked.IsPerson() && !revocable.IsLearned(e) {
 			return identify.SamePerson(e.Name, approver)
 		}
 		return e.Source == revocable.FromUnixUser && e.Name == approver
@@ -109,7 +109,7 @@ func (all Aliases) RevocationOf(a Approver) string {
 	names := slices.Clone(people)
 	for _, name := range people {
 		client := revocable.Name(name).Client()
-		names = append(append(names, client), all.of(name)...)
+		names = slices.Concat(names, []string{client}, all.access.Renamed[client], all.of(name))
 		names = append(names, revocationsOf(all.access.RevokedPeople, name)...)
 	}
 	if a.uid != nil {
@@ -121,7 +121,7 @@ func (all Aliases) RevocationOf(a Approver) string {
 		switch name := revocable.Name(revoked); {
 		case expired, name.Kind() == revocable.Token, name.Kind() == revocable.Certificate:
 			continue
-		case slices.Contains(names, revoked),
+		case slices.Contains(names, revoked) && !all.access.RevokedPeople.SparesNumber(revoked),
 			!name.IsCredential() && all.access.Directory.MayBe(a.Operator, revoked),
 			recordNames(name, all.access.Records[revoked], a.Name):
 			return revoked

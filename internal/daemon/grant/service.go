@@ -130,10 +130,12 @@ func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 // as their certificate's name. The store itself ends the grants held under the revoked name.
 func (s *Service) EndRevoked(revoked string) {
 	aliases := s.Aliases()
-	covered := s.directory().Revoked(map[string]revocable.Record{revoked: s.o.Store.RecordOf(revoked)})
+	covered := s.directory().Revoked(map[string]revocable.Record{revoked: s.o.Store.CoversHere(revoked)})
 	var over []decision.GrantKey
 	for _, g := range s.withSuspended() {
-		if revoked != g.Client && (aliases.concerns(revoked, g.Client) || len(revocationsOf(covered, g.Client)) > 0) {
+		asAlias := !covered.SparesNumber(revoked) && aliases.concerns(revoked, g.Client)
+		byRecord := len(revocationsOf(covered, g.Client)) > 0
+		if revoked != g.Client && (asAlias || byRecord) {
 			over = append(over, g.stored)
 		}
 	}

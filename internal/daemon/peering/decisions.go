@@ -223,6 +223,9 @@ func (d *decisions) AwaitDecisions(ctx context.Context) {
 	d.decided()
 }
 
+// Informed reports whether the decisions of some peer have arrived since this process started.
+func (d *decisions) Informed() bool { return d != nil && d.joined.Load() }
+
 // Uninformed reports whether this host, which started at the given time, may still lack revocations that
 // were made while it was down. Gossip has to be enabled.
 func (d *decisions) Uninformed(started time.Time) bool {

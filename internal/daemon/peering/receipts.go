@@ -62,7 +62,8 @@ func (d *decisions) keepConfirming(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case c := <-d.applied:
-			c.receipt.Unsaved = !d.saved(ctx, c.applied)
+			c.receipt.Unsaved = !d.saved(ctx, c.applied) || d.forgets(c.decision)
+			c.receipt.FollowsPeople = true
 			d.gossip.Confirm(c.decision, c.receipt)
 		}
 	}
@@ -73,6 +74,11 @@ func (d *decisions) saved(ctx context.Context, applied time.Time) bool {
 	ctx, cancel := context.WithDeadline(ctx, applied.Add(saveTimeout))
 	defer cancel()
 	return d.store.AwaitSaved(ctx)
+}
+
+// forgets reports whether a restart would restore access, because there is no state file.
+func (d *decisions) forgets(i gossip.Intent) bool {
+	return i.Kind == gossip.Revoke && i.On && !d.store.HasFile()
 }
 
 // receipt describes the local effect of a decision.
@@ -114,7 +120,7 @@ func (d *decisions) Hosts(ctx context.Context, kind gossip.IntentKind, target st
 	for _, r := range receipts {
 		hosts.Applied = append(hosts.Applied, admin.HostEffect{
 			Host: r.Node, Unknown: r.Unknown, Ended: r.Ended, Open: r.Open, Used: r.Used,
-			Unsaved: r.Unsaved, Mistimed: r.Mistimed, Similar: r.Similar,
+			Unsaved: r.Unsaved, Mistimed: r.Mistimed, Similar: r.Similar, Outdated: !r.FollowsPeople,
 		})
 	}
 	return hosts

@@ -56,9 +56,24 @@ func (s *Service) remaining(ctx context.Context, lifted []string, records map[st
 	defer cancel()
 	for _, name := range lifted {
 		names = append(names, admission.RevocationsOfName(ctx, s.o.Access.Load(), name, records[name])...)
+		names = append(names, s.cutoffsOf(revocable.Name(name))...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// cutoffsOf returns the revoked cutoffs that cover a certificate on record.
+func (s *Service) cutoffsOf(certificate revocable.Name) (names []string) {
+	leaf, ca := s.o.Certificate(certificate)
+	if leaf == nil {
+		return nil
+	}
+	for name := range s.o.Access.Load().Revoked {
+		if cutoff, is := revocable.CutoffOf(revocable.Name(name)); is && cutoff.Covers(leaf, ca) && s.o.Store.IsRevoked(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // A permit checks that the operator may lift or shorten a revocation. It is called under the enforcer's

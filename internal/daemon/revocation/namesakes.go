@@ -58,6 +58,11 @@ func (s *nameResolver) namesakes(c *config.Client) []string {
 			return true
 		}
 		// Any name is a possible person, so there must be a reason to think that this one exists.
-		return revocable.Name(name).IsPerson() && !mayBeUser && !s.enforcer.HasCalled(name)
+		return !mayBeUser && s.mayNotExist(name)
 	}))
+}
+
+// mayNotExist reports whether a name is that of a person who has not called lately.
+func (s *Service) mayNotExist(name string) bool {
+	return revocable.Name(name).IsPerson() && !s.enforcer.HasCalled(name)
 }

@@ -5,6 +5,7 @@ package revocation
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,6 +29,8 @@ type Options struct {
 	Aliases func() grant.Aliases
 	// Owner returns the client of a certificate or token, given its name; "" if that is unknown.
 	Owner func(revocable.Name) string
+	// Certificate returns a certificate that is on record and its CA, given its name; otherwise nil.
+	Certificate func(revocable.Name) (leaf, ca *x509.Certificate)
 }
 
 // Service creates and lifts revocations. It is safe for concurrent use.
@@ -42,7 +45,12 @@ func New(enforcer *enforce.Enforcer, o Options) *Service { return &Service{o, en
 // Revoke revokes a name on behalf of the embedding program, and returns how many requests that has
 // ended. The zero time means until [Service.Lift].
 func (s *Service) Revoke(name string, until time.Time, reason string) (ended int, err error) {
-	effect, _, err := s.revoke(context.Background(), s.nameOf(name), until, s.o.Access.Load().Directory.Scrub(reason), permitted)
+	d := s.o.Access.Load().Directory
+	o := admin.RevokeOrder{Client: s.nameOf(name), Until: until, Reason: d.Scrub(reason)}
+	if o.UnixUser, err = d.AccountOfToken(name); err != nil {
+		return 0, err
+	}
+	effect, _, err := s.revoke(context.Background(), o, permitted)
 	return effect.Ended, err
 }
 
@@ -75,10 +83,18 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	}
 	if !o.Lift {
 		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
-		done.UnixUser = s.unixUserOf(ctx, revocable.Name(names[0]))
+		done.Unsaved = !s.o.Store.HasFile()
+	}
+	if revocable.Name(typed).Kind() == revocable.UID && !o.Lift {
+		done.UnixUser = cmp.Or(o.UnixUser, strings.Join(revocable.Accounts(s.o.Store.RecordOf(typed)), ", "))
+		if o.UnixUser == "" { // the operator may mean whoever has the number here
+			done.Similar = cmp.Or(s.enforcer.Spared(typed), done.Similar)
+		}
 	}
 	if client != nil && !o.Lift {
-		done.Namesakes = strings.Join(resolver.namesakes(client), "\n")
+		namesakes := resolver.namesakes(client)
+		done.Namesakes = strings.Join(namesakes, "\n")
+		done.Served = strings.Join(slices.DeleteFunc(namesakes, s.mayNotExist), "\n")
 	}
 	if doubt := resolver.unverified(names); doubt != nil && err == nil && !o.Lift && done.Unseen && done.Similar == "" {
 		err = &admin.InvalidError{Err: doubt}
@@ -111,6 +127,7 @@ func AddEffect(done *admin.Revoked, further admin.Revoked) {
 		h.Used = h.Used || more.Used
 		h.Unknown = h.Unknown || more.Unknown
 		h.Unsaved = h.Unsaved || more.Unsaved
+		h.Mistimed = h.Mistimed || more.Mistimed
 		both = append(both, h)
 	}
 	done.Hosts.Applied = both
@@ -118,12 +135,13 @@ func AddEffect(done *admin.Revoked, further admin.Revoked) {
 
 // order implements [Service.Order] for one resolved name.
 func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (done admin.Revoked, err error) {
+	o.Client = name
 	done = admin.Revoked{Client: name, Until: o.Until}
 	may := func() error {
 		return &admin.InvalidError{Err: fmt.Errorf("%s has just been revoked for longer: repeat the command to shorten that", done.Client)}
 	}
 	if o.Lift { // a mistyped name may be a secret, and is not recorded
-		if err := s.revocable(done.Client); err != nil {
+		if err := s.check(ctx, o); err != nil {
 			return done, err
 		}
 	}
@@ -138,7 +156,7 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 		lifted, err = s.lift(ctx, done.Client, may)
 		done.Unchanged = !lifted
 	} else {
-		here, done.Omitted, err = s.revoke(ctx, done.Client, o.Until, o.Reason, may)
+		here, done.Omitted, err = s.revoke(ctx, o, may)
 	}
 	if err != nil || done.Unchanged {
 		return done, err
@@ -158,30 +176,48 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 	return done, nil
 }
 
-// revoke stores and applies a revocation. omitted is as in [admin.Revoked].
-func (s *Service) revoke(
-	ctx context.Context, client string, until time.Time, reason string, may permit,
-) (effect decision.Effect, omitted string, err error) {
-	if err := s.revocable(client); err != nil {
+// CheckOrder returns the error with which [Service.Order] would refuse an order's name.
+func (s *Service) CheckOrder(ctx context.Context, o admin.RevokeOrder) error {
+	if o.Client == "" {
+		return errors.New("a name is empty")
+	}
+	o.Client = s.newNameResolver(ctx).resolve(s.nameOf(o.Client), o.Lift)[0]
+	return s.check(ctx, o)
+}
+
+// check returns an error unless an order's resolved name is valid.
+func (s *Service) check(ctx context.Context, o admin.RevokeOrder) error {
+	if err := s.revocable(o.Client); err != nil || o.Lift || o.UnixUser != "" { // a token's uid may be another host's
+		return err
+	}
+	if err := s.matchable(ctx, o.Client); err != nil {
+		return &admin.InvalidError{Err: fmt.Errorf("nothing was revoked, because %s can match nobody on this host: %w", o.Client, err)}
+	}
+	return nil
+}
+
+// revoke stores and applies the revocation of a resolved name. omitted is as in [admin.Revoked].
+func (s *Service) revoke(ctx context.Context, o admin.RevokeOrder, may permit) (effect decision.Effect, omitted string, err error) {
+	if err := s.check(ctx, o); err != nil {
 		return effect, "", err
 	}
-	if err := s.matchable(ctx, client); err != nil {
-		return effect, "", &admin.InvalidError{Err: fmt.Errorf("nothing was revoked, because %s can match nobody on this host: %w", client, err)}
-	}
-	owner := s.o.Owner(revocable.Name(client))
-	// An operator who loses the connection still wants the revocation.
-	err = s.enforcer.Decide(context.WithoutCancel(ctx), func() error {
-		if s.shortens(client, until) {
+	ctx = context.WithoutCancel(ctx) // an operator who loses the connection still wants the revocation
+	owner := s.ownerOf(ctx, o.Client, o.UnixUser)
+	applied := false
+	err = s.enforcer.Decide(ctx, func() error {
+		if s.shortens(o.Client, o.Until) {
 			if err := may(); err != nil {
 				return err
 			}
 		}
-		err := s.enforcer.Revoke(client, owner, until, reason)
-		s.enforcer.Apply()
-		effect = s.enforcer.Effect(decision.Target{Client: client})
-		omitted = listOmitted(s.enforcer.Omitted(client))
+		err := s.enforcer.Revoke(o.Client, owner, o.Until, o.Reason)
+		applied = true
+		omitted = listOmitted(s.enforcer.Omitted(o.Client))
 		return errors.Join(err, s.enforcer.Commit())
 	})
+	if applied {
+		effect = s.enforcer.Effect(decision.Target{Client: o.Client})
+	}
 	return effect, omitted, err
 }
 

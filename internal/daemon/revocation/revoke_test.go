@@ -1,6 +1,7 @@
 package revocation
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -68,7 +69,10 @@ func newService(t *testing.T, more ...config.Client) *Service {
 	e.Adopt(cfg, *first, nil)
 	grants := grant.New(grant.Options{Store: store, Access: access})
 	grants.Configure(cfg)
-	return New(e, Options{Store: store, Access: access, Aliases: grants.Aliases, Owner: func(revocable.Name) string { return "" }})
+	return New(e, Options{
+		Store: store, Access: access, Aliases: grants.Aliases, Owner: func(revocable.Name) string { return "" },
+		Certificate: func(revocable.Name) (leaf, ca *x509.Certificate) { return nil, nil },
+	})
 }
 
 // wantError fails unless an error has a text; "": there is no error.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -98,19 +97,6 @@ func (s *nameResolver) unverified(names []string) error {
 	}
 	return fmt.Errorf("%s is revoked, but only in this spelling, which cannot be verified: %s. "+
 		"Unless the account was deleted, repeat the command when getent passwd finds the user, or use the name that kuberelay status shows", strings.Join(names, ", "), why)
-}
-
-// unixUserOf returns whose uid a name such as uid:1001 is on this host; "" if that is not known.
-func (s *Service) unixUserOf(ctx context.Context, name revocable.Name) string {
-	text, isUID := strings.CutPrefix(name.String(), "uid:")
-	uid, err := strconv.ParseUint(text, 10, 32)
-	if !isUID || err != nil {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, spellingTimeout)
-	defer cancel()
-	user, _ := s.o.Access.Load().Directory.Operator(ctx, uint32(uid)) // the revocation holds without a name
-	return user.Name
 }
 
 // PersonName returns a person's name with its prefix. For a Unix user, it uses the system's spelling. If

@@ -31,8 +31,13 @@ type Access struct {
 	// Records has the credentials that each entry of Revoked covers.
 	Records map[string]revocable.Record
 	// RevokedPeople finds the entries of Revoked that refer to a caller by an earlier name, or by their
-	// record. It may be nil.
+	// record. It may be nil, and must be made anew whenever Directory, Revoked or Renamed changes.
 	RevokedPeople *identify.RevokedPeople
+	// Renamed has, by a client's name, the entries of Revoked that are earlier names of that client.
+	Renamed map[string][]string
+	// Replaced has the names of the certificates that are refused because a later one was issued, and this host has
+	// lost its revocations. It is usually empty.
+	Replaced map[string]bool
 	// Granted has the approved access requests that are in effect.
 	Granted map[GrantName]Granted
 	// Listeners has the authentication methods that each shared listener accepts, by the listener's name.
@@ -157,11 +162,11 @@ func (a *Access) client(i *identify.Identity) *Client {
 }
 
 // RevocationOf returns the revoked name that causes a client or CLIENT/PERSON to be refused: the name
-// itself, its client's name, the same person's name under another client, or a name whose record covers the
-// client. It returns "" if there is none.
+// itself, its client's present or earlier name, the same person's name under another client, or a name whose record
+// covers the client. It returns "" if there is none.
 func (a *Access) RevocationOf(name string, now time.Time) string {
 	client := revocable.Name(name).Client()
-	for _, revoked := range append([]string{name, client}, a.RevokedPeople.OfName(name)...) {
+	for _, revoked := range slices.Concat([]string{name, client}, a.Renamed[client], a.RevokedPeople.OfName(name)) {
 		if a.revokedName(revoked, now) {
 			return revoked
 		}

@@ -10,7 +10,7 @@ import (
 // RevokesUnixGroup reports whether a revocation refuses the members of a Unix group under every client. It is
 // not a method, because the methods of [Access] are public API.
 func RevokesUnixGroup(a *Access, now time.Time) bool {
-	return len(a.Revoked) > 0 && a.Directory.HasUnixGroupClient(func(client string) bool { return a.revokedName(client, now) })
+	return len(a.Revoked) > 0 && a.Directory.HasUnixGroupClient(func(client string) bool { return a.isOrWasRevokedName(client, now) })
 }
 
 // RevokedAfterLookup reports whether an identity is revoked, after looking up its Unix user's groups if the

@@ -19,7 +19,8 @@ func Revocations(a *Access, i *identify.Identity, now time.Time) []string {
 	if len(a.Revoked) == 0 {
 		return nil
 	}
-	names := slices.Concat(i.Names(a.Directory), []string{i.Client}, i.Evidence(), a.RevokedPeople.Of(i))
+	names := a.withEarlierNames(append(i.Names(a.Directory), i.Client))
+	names = slices.Concat(names, slices.DeleteFunc(i.Evidence(), a.RevokedPeople.SparesNumber), a.RevokedPeople.Of(i))
 	names = slices.DeleteFunc(names, func(name string) bool { return !a.revokedName(name, now) })
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -31,11 +32,32 @@ func RevocationsOfName(ctx context.Context, a *Access, name string, record revoc
 		return nil
 	}
 	now := time.Now()
-	return a.RevokedPeople.Refusing(ctx, name, record, func(name string) bool { return a.revokedName(name, now) })
+	names := a.withEarlierNames(a.RevokedPeople.Refusing(ctx, name, record, func(name string) bool { return a.isOrWasRevokedName(name, now) }))
+	names = slices.DeleteFunc(names, func(name string) bool { return !a.revokedName(name, now) })
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// withEarlierNames appends the revoked names that the clients among names had earlier.
+func (a *Access) withEarlierNames(names []string) []string {
+	for _, name := range names {
+		names = append(names, a.Renamed[name]...)
+	}
+	return names
+}
+
+// isOrWasRevokedName reports whether a name is revoked, or is that of a client whose earlier name is.
+func (a *Access) isOrWasRevokedName(name string, now time.Time) bool {
+	return a.revokedName(name, now) || slices.ContainsFunc(a.Renamed[name], func(earlier string) bool { return a.revokedName(earlier, now) })
+}
+
+// replaced reports whether an identity has presented a certificate of [Access.Replaced].
+func (a *Access) replaced(i *identify.Identity) bool {
+	return len(a.Replaced) > 0 && slices.ContainsFunc(i.Evidence(), func(name string) bool { return a.Replaced[name] })
 }
 
 func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
-	return len(Revocations(a, i, now)) > 0
+	return len(a.Revoked) > 0 && a.RevokedPeople.Refuses(i, func() bool { return len(Revocations(a, i, now)) > 0 })
 }
 
 // revocationsAnnotation names an identity's revocations for the audit log. The caller is never told, because they

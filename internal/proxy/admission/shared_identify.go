@@ -97,8 +97,8 @@ func (in *incoming) verifyCredentials(accepted identify.Accepted) bool {
 	return true
 }
 
-// clientUnless returns the identity's client. It responds 401 if revoked is true, or if a CRL refuses the
-// client's certificate.
+// clientUnless returns the identity's client. It responds 401 if revoked is true, or if the client's certificate is
+// in a CRL or in [Access.Replaced].
 func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
 	client := in.access.client(in.identity)
 	if client == nil || revoked {
@@ -109,6 +109,11 @@ func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
 		in.deny(admin.DeniedRevoked, answer.Unauthenticated(err))
 		return nil, false
 	}
+	if in.access.replaced(in.identity) {
+		in.deny(admin.DeniedRevoked, answer.Unauthenticated(errReplaced))
+		return nil, false
+	}
+	in.access.Directory.Served(in.identity)
 	if stream, ok := in.w.(interface{ Identified() }); ok {
 		stream.Identified() // the client's HTTP/2 connection may have many requests from now on
 	}
@@ -131,4 +136,8 @@ func (in *incoming) advance() bool {
 	return true
 }
 
-var errRevoked = errors.New(hosts.RevokedMessage)
+var (
+	errRevoked  = errors.New(hosts.RevokedMessage)
+	errReplaced = errors.New("a later certificate has the same name, and this host has lost its list of revocations; " +
+		"use that certificate, or ask an administrator to run kuberelay status on this host")
+)

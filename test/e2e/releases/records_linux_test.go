@@ -51,6 +51,38 @@ func TestRevocationsWithTheLastRelease(t *testing.T) {
 	}
 }
 
+func TestTheLastReleaseIsNamedAndKeepsWhatItDoesNotUnderstand(t *testing.T) {
+	const cutoff = "certificate:202701081504552bd806c97f0e00af1a1fc3328fa763a9@c240d4ed"
+	old, current := startPair(t, servePods(t), releasedProgram(t), currentProgram(t), "ann")
+	for _, h := range []*host{old, current} { // no entry of a record stands for a uid, so the record has the hash of that match
+		h.rename("ann", "job\n  match: [{uid: 42001}]\n- name: ann")
+		h.run("reload")
+	}
+	patiently.UntilNil(t, "the command to name the earlier release", func() error {
+		out, err := current.command("revoke", "job", cutoff).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "on a is v0.15.0") || !strings.Contains(string(out), "has no effect on a until") {
+			return fmt.Errorf("it has ended with %s", out)
+		}
+		return nil
+	})
+	current.stop()
+	old.stop()
+	old.start()
+	old.run("revoke", "ann") // it writes its state file again
+	old.stop()
+	state, err := os.ReadFile(filepath.Join(old.dir, "state.json"))
+	must(t, err)
+	if !strings.Contains(string(state), cutoff) || !strings.Contains(string(state), " match:") {
+		t.Errorf("the earlier release has dropped a part of the revocations:\n%s", state)
+	}
+
+	old.program = current.program
+	old.rename("job", "nightly")
+	old.start()
+	old.awaitRecord(cutoff, "")
+	old.awaitRecord("nightly", "")
+}
+
 func revokeAndLift(t *testing.T, old, current string) {
 	clients := []string{"old-old", "old-new", "new-old", "new-new"} // who revokes, and who lifts
 	hosts := make(map[string]*host)

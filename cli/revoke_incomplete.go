@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// This file has the errors of a revocation that is in effect, but has done less than the operator may have meant.
+
+// leftToDo returns an error if somebody whom a revocation may mean is still served.
+func leftToDo(r admin.Revoked, flags string) error {
+	return errors.Join(servedError(r), similarError(r, flags), omittedError(r, flags), mistimedError(r))
+}
+
+// omitRevoked takes the callers that are revoked by now out of what a revocation has left.
+func omitRevoked(r *admin.Revoked, clients []admin.ClientStatus) {
+	revoked := func(name string) bool {
+		return slices.ContainsFunc(clients, func(c admin.ClientStatus) bool { return c.Revoked && c.Name == name })
+	}
+	for _, names := range []*string{&r.Namesakes, &r.Served, &r.Similar} {
+		*names = strings.Join(slices.DeleteFunc(strings.Split(*names, "\n"), revoked), "\n")
+	}
+	r.Omitted = strings.Join(slices.DeleteFunc(strings.Split(r.Omitted, "\n"), func(line string) bool {
+		_, client, _ := strings.Cut(line, " ")
+		return revoked(client)
+	}), "\n")
+}
+
+func servedError(r admin.Revoked) error {
+	if r.Served == "" {
+		return nil
+	}
+	return fmt.Errorf("the client %s is revoked, but the user of that name is still served as %s: revoke that too, unless it is somebody else",
+		r.Client, message.OneLine(strings.ReplaceAll(r.Served, "\n", ", ")))
+}
+
+func similarError(r admin.Revoked, flags string) error {
+	other := message.OneLine(r.Similar)
+	why := "has called with another spelling or address"
+	if revocable.Name(r.Client).Kind() == revocable.UID {
+		why = "has that uid on some host, under another user name"
+	}
+	if other == "" {
+		return nil
+	}
+	return fmt.Errorf("%s %s, and is still served. If that is who you mean: kuberelay revoke %s%s", other, why, message.ShellWord(other), flags)
+}
+
+// omittedError names the credentials that a removed client has lost to others; nil if there are none. Only the
+// operator knows whether they have changed hands.
+func omittedError(r admin.Revoked, flags string) error {
+	if r.Omitted == "" {
+		return nil
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "some former credentials of %s are still served, because other clients match them now. "+
+		"If that is not what you want, revoke those clients too:", r.Client)
+	for line := range strings.SplitSeq(r.Omitted, "\n") {
+		credential, client, _ := strings.Cut(message.OneLine(line), " ")
+		fmt.Fprintf(&b, "\n  kuberelay revoke %s%s    # it has %s", message.ShellWord(client), flags, credential)
+	}
+	return errors.New(b.String())
+}
+
+func mistimedError(r admin.Revoked) error {
+	if r.Hosts == nil {
+		return nil
+	}
+	var failures []error
+	for _, h := range r.Hosts.Applied {
+		if h.Mistimed {
+			failures = append(failures, fmt.Errorf("%s still serves %s, because by its clock the revocation has ended", message.OneLine(h.Host), r.Client))
+		}
+	}
+	return errors.Join(failures...)
+}
+
+func unsavedError(r admin.Revoked) error {
+	if !r.Unsaved {
+		return nil
+	}
+	return errors.New("revoked, but not saved: the configuration has no stateFile, so this host loses its revocations at a restart. " +
+		"Set one, restart kuberelay, and revoke the same names again")
+}
+
+func ignoredCutoffError(r admin.Revoked) error {
+	hosts := outdatedHosts(r)
+	if _, isCutoff := revocable.CutoffOf(revocable.Name(r.Client)); !isCutoff || hosts == "" {
+		return nil
+	}
+	return fmt.Errorf("%s has no effect on %s until kuberelay there is upgraded and restarted", r.Client, hosts)
+}

@@ -1,0 +1,196 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// writeRevocation reports the effect of one revocation. typed is the name or token that the operator has given.
+func writeRevocation(s streams, typed string, done admin.Revoked) error {
+	text := tokenOwnerNote(typed, done.Client) + describeRevocation(done) + otherNamesNote(done.Also)
+	if _, err := fmt.Fprintln(s.out, text); err != nil {
+		return err
+	}
+	err := writeHosts(s, done.Hosts, describeHostEnded)
+	fmt.Fprint(s.out, describeEndedSessions(done), describeUID(done))
+	fmt.Fprint(s.err, describeUnshared(done), describeOutdated(done))
+	return err
+}
+
+// describeRemaining gives the command that lifts each revocation that still applies after a lift.
+func describeRemaining(l admin.Lifted, flags string) string {
+	if l.Remaining == "" {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("Other revocations still refuse some or all of its credentials. If one is no longer needed for anybody, lift it:\n")
+	for name := range strings.SplitSeq(l.Remaining, "\n") {
+		fmt.Fprintf(&b, "  kuberelay revoke %s --lift%s\n", message.ShellWord(message.OneLine(name)), flags)
+	}
+	return b.String()
+}
+
+// otherNamesNote returns a sentence that lists a user's other names, or "" if there are none.
+func otherNamesNote(names string) string {
+	if names == "" {
+		return ""
+	}
+	return " The same holds for " + names + "."
+}
+
+// tokenOwnerNote explains that a token's owner was revoked instead of only the token. It returns "" in
+// other cases.
+func tokenOwnerNote(typed, revoked string) string {
+	switch kind := revocable.Name(revoked).Kind(); {
+	case identify.CleanName(typed) == revoked:
+		return ""
+	case kind == revocable.OIDC:
+		return "That is an ID token, so its subject is revoked, with every token.\n"
+	case kind == revocable.UID:
+		return "That token is of kuberelay credential, so its user is revoked.\n"
+	}
+	return ""
+}
+
+// describeRevocation describes the effect of a revocation. With gossip, it omits the number of ended
+// requests, which the caller prints for each host.
+func describeRevocation(r admin.Revoked) string {
+	until := "until the revocation is lifted"
+	if !r.Until.IsZero() {
+		until = "until " + r.Until.Local().Format(time.RFC3339)
+	}
+	open := "; " + describeEndedRequests(r.Cut)
+	where := ""
+	if r.Hosts != nil {
+		open = ""
+		where = " on these hosts"
+	}
+	text := fmt.Sprintf("%s is refused %s%s.", displayName(r.Client), until, open)
+	if r.Unseen {
+		text += " Nobody of that name has called lately" + where + ": kuberelay status lists those who have."
+	}
+	return text
+}
+
+// describeEndedSessions lists the containers in which a revoked client's processes may still run.
+// Other hosts report only how many requests they ended.
+func describeEndedSessions(r admin.Revoked) string {
+	var b strings.Builder
+	if r.Ended != nil {
+		b.WriteString("Exec sessions were disconnected from:\n")
+		for _, sh := range r.Ended.Shells {
+			fmt.Fprintf(&b, "  %s\n", describeContainer(sh.Cluster, sh.Namespace, sh.Pod, sh.Container))
+		}
+		b.WriteString(leftoverProcessesNote + "\n")
+	}
+	elsewhere := -r.Cut
+	if r.Hosts != nil {
+		for _, h := range r.Hosts.Applied { // including this host
+			elsewhere += h.Ended
+		}
+	}
+	if elsewhere > 0 {
+		b.WriteString("If exec sessions were ended on other hosts, their processes may go on: kuberelay sessions list there names the pods of recorded ones.\n")
+	}
+	return b.String()
+}
+
+// describeNamesakes gives the command that revokes each namesake of a revoked client.
+func describeNamesakes(r admin.Revoked, flags string) string {
+	if r.Namesakes == "" {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "The user name %s is still served through other clients. If that is the same user, also run:\n", r.Client)
+	for name := range strings.SplitSeq(r.Namesakes, "\n") {
+		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(message.OneLine(name)), flags)
+	}
+	return b.String()
+}
+
+// describeUID says whom a revoked uid refuses. Hosts may give the same uid to different accounts.
+func describeUID(r admin.Revoked) string {
+	if revocable.Name(r.Client).Kind() != revocable.UID {
+		return ""
+	}
+	user := message.OneLine(r.UnixUser)
+	switch {
+	case r.Hosts == nil && user == "":
+		return ""
+	case r.Hosts == nil:
+		return fmt.Sprintf("%s is the user %s.\n", r.Client, user)
+	case user == "" || !r.FollowsPeople:
+		return "Every host refuses that number, whoever has it there. If your hosts' uids differ, lift this revocation, and revoke the user by name.\n"
+	}
+	return fmt.Sprintf("%s stands for the user %s, whichever uid that account has on a host. "+
+		"On another host, revoke the name, because the number may be somebody else's there.\n", r.Client, user)
+}
+
+// outdatedHosts lists the hosts that have applied a revocation by the rules of v0.15.0 or earlier; "" if none has.
+func outdatedHosts(r admin.Revoked) string {
+	var names []string
+	if !r.FollowsPeople {
+		names = append(names, "this host")
+	}
+	if r.Hosts != nil {
+		for _, h := range r.Hosts.Applied {
+			if h.Outdated {
+				names = append(names, message.OneLine(h.Host))
+			}
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// describeOutdated warns of what a revocation misses on those hosts.
+func describeOutdated(r admin.Revoked) string {
+	var effect string
+	switch revocable.Name(r.Client).Kind() {
+	case revocable.UID:
+		effect = "refuses whoever has that number there"
+	case revocable.Client, revocable.Person:
+		effect = "does not follow the revocation to another spelling, a changed address or a renamed group"
+	}
+	hosts := outdatedHosts(r)
+	if hosts == "" || effect == "" {
+		return ""
+	}
+	return fmt.Sprintf("warning: kuberelay on %s is v0.15.0 or earlier, and %s. Upgrade and restart it.\n", hosts, effect)
+}
+
+// describeUnshared warns of a record that is too long for gossip.
+func describeUnshared(r admin.Revoked) string {
+	if r.Unshared == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Warning: the message to the other hosts had no room for %s. "+
+		"If kuberelay status -o wide on another host does not list all that this one does, repeat the command there.\n",
+		message.Count(r.Unshared, "recorded credential"))
+}
+
+func describeHostEnded(h admin.HostEffect) string { return describeEndedRequests(h.Ended) }
+
+// describeEndedRequests says what a revocation has ended on one host.
+func describeEndedRequests(n int) string {
+	switch n {
+	case 0:
+		return "it had nothing open"
+	case 1:
+		return "1 open request or stream was ended"
+	}
+	return fmt.Sprintf("%d open requests and streams were ended", n)
+}
+
+// displayName returns how messages refer to a client, a person or a client credential.
+func displayName(name string) string {
+	if revocable.Name(name).IsCredential() {
+		return name
+	}
+	return "Client " + name
+}

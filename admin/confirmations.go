@@ -22,4 +22,6 @@ type HostEffect struct {
 	Outdated bool `json:"outdated,omitempty"` // it runs v0.15.0 or earlier: see [Revoked].FollowsPeople
 
 	Similar string `json:"similar,omitempty"` // as in [Revoked]
+	// OtherAccount is a Unix user whom a revoked uid refuses there, although it stands for another account.
+	OtherAccount string `json:"otherAccount,omitempty"`
 }

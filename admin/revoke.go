@@ -42,8 +42,8 @@ type Revoked struct {
 
 	// Also lists, separated by commas, the other names of the same Kubernetes user that were revoked.
 	Also string `json:"also,omitempty"`
-	// Similar is a caller who is still served, and may be who was meant: their name differs only in letter case, they
-	// have the same OIDC subject, or they have the revoked uid on another host.
+	// Similar is a caller who is still served, and may be who was meant: their name differs only in letter case, or
+	// they have the same OIDC subject.
 	Similar string `json:"similar,omitempty"`
 	// Namesakes lists, one on each line, the clients and people that a cluster knows by the name of the
 	// revoked client, and that are still served.
@@ -93,6 +93,8 @@ type (
 	}
 	unrevokeRequest struct {
 		Client string `json:"client"`
+
+		holder holder
 	}
 	checkNamesRequest struct {
 		Clients []string `json:"clients"`
@@ -148,7 +150,7 @@ func (c *Control) revoke(ctx context.Context, r revokeRequest) (any, error) {
 }
 
 func (c *Control) unrevoke(ctx context.Context, r unrevokeRequest) (any, error) {
-	done, err := c.applyRevocation(ctx, RevokeOrder{Client: r.Client, Lift: true})
+	done, err := c.applyRevocation(ctx, RevokeOrder{Client: r.Client, Lift: true, UnixUser: r.holder.unixUser})
 	return Lifted{done.Client, done.Unchanged, done.Hosts, done.Also, done.Remaining}, err
 }
 
@@ -229,7 +231,7 @@ func (c *Client) CheckNames(ctx context.Context, names []string, lift bool) erro
 
 // Lift lifts a revocation.
 func (c *Client) Lift(ctx context.Context, client string) (result Lifted, err error) {
-	err = c.do(ctx, http.MethodPost, "/control/v1/unrevoke", unrevokeRequest{client}, &result)
+	err = c.do(ctx, http.MethodPost, "/control/v1/unrevoke", unrevokeRequest{Client: client}, &result)
 	return result, err
 }
 

@@ -63,3 +63,35 @@ func TestARevocationIsAnsweredWhileItsRecordHangs(t *testing.T) {
 	}
 	<-began
 }
+
+func TestSeveralNamesAreCheckedTogether(t *testing.T) {
+	var checked []string
+	c := newControlled(t, func(o *ControlOptions) {
+		o.NameOfToken = func(text string) string { return strings.Replace(text, "canary", "uid:1", 1) }
+		o.UserOfToken = func(text string) (string, error) {
+			if text == "canary2" {
+				return "", errors.New("whose token?")
+			}
+			return map[string]string{"canary1": "ann"}[text], nil
+		}
+		o.Operations.CheckOrder = func(_ context.Context, o RevokeOrder) error {
+			checked = append(checked, o.Client+" "+o.UnixUser)
+			if o.Client == "typo" {
+				return &NotFoundError{Kind: "client", Name: o.Client}
+			}
+			return nil
+		}
+	})
+	client := NewClient(c.socket)
+	defer client.Close()
+	if err := client.CheckNames(t.Context(), []string{"bob", "canary1"}, false); err != nil || !slices.Equal(checked, []string{"bob ", "uid:11 ann"}) {
+		t.Errorf("checked %q: %v", checked, err)
+	}
+	err := client.CheckNames(t.Context(), []string{"typo", "canary2"}, false)
+	if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.Code != 422 || len(refused.Problems) != 2 {
+		t.Errorf("two invalid names: %v", err)
+	}
+	if _, err := client.Revoke(t.Context(), "canary2", 0, ""); err == nil || len(c.done) > 0 || strings.Contains(fmt.Sprint(c.log.All()), "canary") {
+		t.Errorf("%v; %d operations were done; logged %v", err, len(c.done), c.log.All())
+	}
+}

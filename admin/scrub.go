@@ -38,7 +38,7 @@ func (c *Control) scrub(request any) {
 			r.holders = append(r.holders, c.replaceToken(name))
 		}
 	case *unrevokeRequest:
-		r.Client = c.options.NameOfToken(r.Client)
+		r.holder = c.replaceToken(&r.Client)
 	case *approveRequest: // audited before the ID is looked up; a real ID is too short to be scrubbed
 		r.Request = secret.ScrubTyped(r.Request, r.Request)
 	}

@@ -184,7 +184,7 @@ func restoreHost(ctx context.Context, s streams, client *admin.Client, host stri
 		flag := configFlag(message.ShellWord(status.Config.File))
 		where := "the host with the CA key"
 		if slices.ContainsFunc(status.Peers, func(p admin.PeerStatus) bool { return p.Self && p.Name == done.Name }) {
-			where = "the other host with the CA key" // a restored host has one too
+			where = "the other host with the CA key, if there is one" // a restored host has one too
 		}
 		fmt.Fprintf(s.out, "It gets updates only once it is listed again. On %s, run:\n"+
 			"  kuberelay hosts add --replace %s%s > /dev/null\n  kuberelay hosts update%[3]s\n"+

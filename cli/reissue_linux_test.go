@@ -35,7 +35,7 @@ func TestCertificatesThatAreNotOnRecordEndToo(t *testing.T) {
 	for _, name := range []string{"new", "desktop", "dave"} {
 		m.want(name, 200, 200)
 	}
-	m.second.expect(0, `\ncertificate:2\w{45}@\w+ .*until lifted \(of alice\)`, "status")
+	m.second.expect(0, `\ncertificate:2\w{45}@\w+ .*until lifted \(all earlier ones of alice\)`, "status")
 
 	noError(t, os.RemoveAll(m.path("certificates")))
 	m.expect(0, "Revoked alice, all earlier certificates", "users remove alice --revoke")
@@ -53,7 +53,7 @@ func TestLiftingACertificateNamesItsCutoff(t *testing.T) {
 	cutoff := regexp.MustCompile(advice).FindStringSubmatch(m.expect(0, advice, "revoke --lift "+laptop))[1]
 	m.expect(0, `alice +revoked .*`+laptop, "certificates")
 	m.want("laptop", 401, 401)
-	m.expect(0, "(?s)These certificates work again.*"+laptop, "revoke --lift "+cutoff)
+	m.expect(0, "(?s)not on record work again too.*These certificates work again.*"+laptop, "revoke --lift "+cutoff)
 	m.want("laptop", 200, 200)
 	m.want("desktop", 401, 401)
 }
@@ -128,8 +128,17 @@ func TestAHostThatHasLostItsStateRefusesReplacedCertificates(t *testing.T) {
 	codes(m.teamHost, 200, 200, 200, 200) // the operator has said that nothing is missing
 	stop()
 
+	noError(t, os.Remove(m.path("state.json")))
+	stop = m.start()
 	m.second.start()
-	codes(m.second, 401, 200, 401, 200)
+	m.second.awaitStatus(m.address+" +alive", true)
+	codes(m.second, 401, 200, 401, 200) // neither host has anything to tell the other
+	stop()
+	stop = m.start()
+	codes(m.teamHost, 401, 200, 401, 200)
+	stop()
+
+	noError(t, os.Remove(m.path("state.json.lost")))
 	noError(t, os.Rename(m.file("backup"), m.path("state.json")))
 	m.start()
 	m.second.awaitStatus("revocations may be lost", false)

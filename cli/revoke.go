@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -57,6 +58,7 @@ and the exit code is 1:
   - Somebody who may be the same person is still served under another name.
   - A Unix user is not found, so that the spelling may be wrong.
   - A removed client's credential now belongs to another client.
+  - A host lacks the account of a uid, and so refuses whoever has the number.
   - There is no stateFile, so that a restart would end the revocation.
   - The revocation has no effect on a host, because of its clock.
 
@@ -229,6 +231,10 @@ func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Cl
 	}
 	err = writeHosts(s, done.Hosts, describeApplied)
 	fmt.Fprint(s.out, describeRemaining(done, c.flags(cmd)))
+	if _, isCutoff := revocable.CutoffOf(revocable.Name(done.Client)); isCutoff && !done.Unchanged {
+		fmt.Fprintln(s.err, "warning: that was a cutoff, so the user's earlier certificates that are not on record work again too. "+
+			"If one may be stolen, revoke the cutoff again, and give the user a new kubeconfig instead.")
+	}
 	if err != nil || done.Unchanged {
 		return err
 	}

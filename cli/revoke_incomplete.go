@@ -15,7 +15,7 @@ import (
 
 // leftToDo returns an error if somebody whom a revocation may mean is still served.
 func leftToDo(r admin.Revoked, flags string) error {
-	return errors.Join(servedError(r), similarError(r, flags), omittedError(r, flags), mistimedError(r))
+	return errors.Join(servedError(r), similarError(r, flags), omittedError(r, flags), hostErrors(r))
 }
 
 // omitRevoked takes the callers that are revoked by now out of what a revocation has left.
@@ -42,14 +42,11 @@ func servedError(r admin.Revoked) error {
 
 func similarError(r admin.Revoked, flags string) error {
 	other := message.OneLine(r.Similar)
-	why := "has called with another spelling or address"
-	if revocable.Name(r.Client).Kind() == revocable.UID {
-		why = "has that uid on some host, under another user name"
-	}
 	if other == "" {
 		return nil
 	}
-	return fmt.Errorf("%s %s, and is still served. If that is who you mean: kuberelay revoke %s%s", other, why, message.ShellWord(other), flags)
+	return fmt.Errorf("%s has called with another spelling or address, and is still served. If that is who you mean: kuberelay revoke %s%s",
+		other, message.ShellWord(other), flags)
 }
 
 // omittedError names the credentials that a removed client has lost to others; nil if there are none. Only the
@@ -68,7 +65,8 @@ func omittedError(r admin.Revoked, flags string) error {
 	return errors.New(b.String())
 }
 
-func mistimedError(r admin.Revoked) error {
+// hostErrors names the hosts at which a revocation refuses nobody, or perhaps the wrong person.
+func hostErrors(r admin.Revoked) error {
 	if r.Hosts == nil {
 		return nil
 	}
@@ -76,6 +74,10 @@ func mistimedError(r admin.Revoked) error {
 	for _, h := range r.Hosts.Applied {
 		if h.Mistimed {
 			failures = append(failures, fmt.Errorf("%s still serves %s, because by its clock the revocation has ended", message.OneLine(h.Host), r.Client))
+		}
+		if h.OtherAccount != "" {
+			failures = append(failures, fmt.Errorf("on %s, %s is the Unix user %q, who is refused too. Unless that is %s under another name, "+
+				"revoke the user by name, and lift %[2]s", message.OneLine(h.Host), r.Client, h.OtherAccount, message.OneLine(r.UnixUser)))
 		}
 	}
 	return errors.Join(failures...)
@@ -85,8 +87,8 @@ func unsavedError(r admin.Revoked) error {
 	if !r.Unsaved {
 		return nil
 	}
-	return errors.New("revoked, but not saved: the configuration has no stateFile, so this host loses its revocations at a restart. " +
-		"Set one, restart kuberelay, and revoke the same names again")
+	return errors.New("revoked, but not saved: kuberelay runs without a stateFile, so this host loses its revocations at a restart. " +
+		"Restart it with one, and then pass kuberelay revoke each name that is listed above")
 }
 
 func ignoredCutoffError(r admin.Revoked) error {

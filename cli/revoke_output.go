@@ -124,11 +124,11 @@ func describeUID(r admin.Revoked) string {
 	case r.Hosts == nil && user == "":
 		return ""
 	case r.Hosts == nil:
-		return fmt.Sprintf("%s is the user %s.\n", r.Client, user)
+		return fmt.Sprintf("%s is the Unix user %s.\n", r.Client, user)
 	case user == "" || !r.FollowsPeople:
 		return "Every host refuses that number, whoever has it there. If your hosts' uids differ, lift this revocation, and revoke the user by name.\n"
 	}
-	return fmt.Sprintf("%s stands for the user %s, whichever uid that account has on a host. "+
+	return fmt.Sprintf("%s stands for the Unix user %s, whichever uid that account has on a host. "+
 		"On another host, revoke the name, because the number may be somebody else's there.\n", r.Client, user)
 }
 

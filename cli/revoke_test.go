@@ -175,10 +175,10 @@ func TestRevokeSaysWhatANameDoesNotCover(t *testing.T) {
 		want string
 	}{
 		{admin.Revoked{Client: "bob", Omitted: "commonName:job nightly"}, 1, "  kuberelay revoke nightly FLAG    # it has commonName:job\n"},
-		{admin.Revoked{Client: "uid:1001", UnixUser: "ann"}, 0, "uid:1001 is the user ann.\n"},
-		{admin.Revoked{Client: "uid:1001", UnixUser: "ann", Hosts: current}, 0, "stands for the user ann, whichever uid"},
+		{admin.Revoked{Client: "uid:1001", UnixUser: "ann"}, 0, "uid:1001 is the Unix user ann.\n"},
+		{admin.Revoked{Client: "uid:1001", UnixUser: "ann", Hosts: current}, 0, "stands for the Unix user ann, whichever uid"},
 		{admin.Revoked{Client: "uid:1001", Hosts: current}, 0, "Every host refuses that number"},
-		{admin.Revoked{Client: "uid:1001", Similar: "bob"}, 1, "bob has that uid on some host"},
+		{admin.Revoked{Client: "uid:1001", Hosts: beside(admin.HostEffect{OtherAccount: "bob"})}, 1, `on b, uid:1001 is the Unix user "bob"`},
 		{admin.Revoked{Client: "dev/ann", Similar: "dev/Ann"}, 1, "who you mean: kuberelay revoke dev/Ann FLAG"},
 		{admin.Revoked{Client: "uid:1001", Hosts: outdated}, 0, "on b is v0.15.0 or earlier, and refuses whoever has that number"},
 		{admin.Revoked{Client: "dev/ann", Hosts: outdated}, 0, "on b is v0.15.0 or earlier, and does not follow"},

@@ -282,7 +282,12 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 		case c.Revoked:
 			revoked = duration.HumanDuration(c.RevokedUntil.Sub(now)) + " left"
 		}
-		if c.Owner != "" {
+		switch _, isCutoff := revocable.CutoffOf(revocable.Name(c.Name)); {
+		case c.RevokedAs != "":
+			revoked += " (as " + c.RevokedAs + ")"
+		case isCutoff && c.Owner != "":
+			revoked += " (all earlier ones of " + c.Owner + ")"
+		case c.Owner != "":
 			revoked += " (of " + c.Owner + ")"
 		}
 		row := []any{c.Name, c.InFlight, c.Watches, c.Upgrades, c.Requests, age(c.LastSeen, now), revoked}

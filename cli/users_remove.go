@@ -25,7 +25,7 @@ by revoking their name and each of their certificates and tokens, so kuberelay
 must be running. Without it, other hosts serve the user until you update them,
 and the user's certificates would pass to the next user of that name. The
 command removes the user, but exits with 1, if another client still impersonates
-that user, or if a restart would end the revocations.
+NAME, or if a restart would end the revocations.
 
 Run this command as root on the host with the CA key. It does not contact the
 cluster. Instead, it prints what you should delete there, and the user's

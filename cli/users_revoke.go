@@ -206,7 +206,7 @@ func (r *userRevocation) unrecordedError(cutOff bool) error {
 	switch copied := issued.CopyWarning(filepath.Dir(r.file)); {
 	case r.noRecord && r.otherCAs && r.replaces:
 		why = "none is on record, and a listener accepts those of another CA"
-	case cutOff:
+	case cutOff && (r.unreadable == nil || !r.otherCAs):
 		return nil
 	case r.unreadable != nil:
 		why = "its record cannot be read: " + r.unreadable.Error()

@@ -159,9 +159,9 @@ func TestOperatorsLearnWhatEachHostHasDone(t *testing.T) {
 		return !late && len(undrain.Hosts.Applied) == 3
 	})
 	want := []string{
-		"[{a false 0 0 false false false false } {b false 1 0 true false false false } {c false 0 0 false false false false }]",
-		"[{a false 0 0 false false false false } {b false 0 0 true false false false } {c false 0 0 false false false false }]",
-		"[{a false 0 0 true false false false } {b false 1 0 true false false false } {c false 0 0 true false false false }]",
+		"[{a false 0 0 false false false false  } {b false 1 0 true false false false  } {c false 0 0 false false false false  }]",
+		"[{a false 0 0 false false false false  } {b false 0 0 true false false false  } {c false 0 0 false false false false  }]",
+		"[{a false 0 0 true false false false  } {b false 1 0 true false false false  } {c false 0 0 true false false false  }]",
 	}
 	if !slices.Equal(got[:3], want) {
 		t.Errorf("revoke, lift and drain have done %q, want %q", got[:3], want)

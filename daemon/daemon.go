@@ -142,6 +142,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	d.life.loop(configWatchGuard, d.reloader.watchFiles)
 	fileKeeperGuard.GoLoopIn(d.life.ctx, &d.life.work, func() { d.files.watch(d.life.ctx) })
 	d.host.awaitDecisions(ctx)
+	d.decisions.followLoss()
 	for _, l := range g.listeners {
 		l.Serve(d.life.ctx, &d.life.work)
 	}

@@ -66,7 +66,7 @@ func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err err
 		Self: func() gossip.Particulars {
 			return gossip.Particulars{
 				Version: h.options.Version, ConfigHash: h.current.Load().hash,
-				Started: *h.life.started.Load(), Drained: !h.drainedSince().IsZero(),
+				Started: *h.life.started.Load(), Drained: !h.drainedSince().IsZero(), StateLost: h.enforcer.RefusesReplaced(),
 			}
 		},
 		Load: func() gossip.Load {

@@ -38,28 +38,33 @@ func (b *base) replacedOnRecord() map[string]bool {
 	return issued.Replaced(all, time.Now())
 }
 
-// replacedCertificates returns the certificates to refuse at a start, because their revocations may be lost. A state
-// that lists a peer has that peer's revocations.
+// replacedCertificates returns the certificates to refuse at a start, because their revocations may be lost.
 func (d *decisions) replacedCertificates() map[string]bool {
-	if !d.store.HasFile() || decision.Loss(d.initial.StateFile) == nil || len(d.store.Snapshot().Peers) > 0 {
+	if !d.store.HasFile() || decision.Loss(d.initial.StateFile) == nil || d.store.Snapshot().Recovered {
 		return nil
 	}
 	return d.replacedOnRecord()
 }
 
-// followLoss serves the replaced certificates once the loss of the state file is no longer marked. A host with only a
-// copy of the record removes the mark itself, when it has the revocations of a peer.
+// followLoss serves the replaced certificates once this host has a peer's revocations, or the loss of its state file
+// is no longer marked. A host with only a copy of the record then removes the mark itself.
 func (d *decisions) followLoss() {
 	path := d.initial.StateFile
-	if decision.Loss(path) == nil {
-		d.enforcer.ServeReplaced()
-		return
-	}
-	if d.enforcer.Peers.Informed() && authority.RecordIsElsewhere(filepath.Dir(d.options.ConfigFile)) {
-		d.enforcer.Exchange()
-		if d.store.Flush() == nil {
+	if d.store.HasFile() && decision.Loss(path) != nil {
+		if !d.store.Snapshot().Recovered {
+			if !d.enforcer.Peers.Informed() {
+				return
+			}
+			d.enforcer.Exchange()
+			d.store.MarkRecovered()
+		}
+		if authority.RecordIsElsewhere(filepath.Dir(d.options.ConfigFile)) && d.store.Flush() == nil {
 			_ = decision.ForgetLoss(path) // the status asks the operator to delete it
 		}
+	}
+	if d.enforcer.RefusesReplaced() {
+		d.enforcer.ServeReplaced()
+		d.enforcer.Peers.Describe()
 	}
 }
 

@@ -93,7 +93,7 @@ func particularsOf(p *wire.Particulars) Particulars {
 		Version: p.GetVersion(), ConfigHash: p.GetConfigHash(),
 		AdminAddress: p.GetAdminAddress(), RelayAddress: validRelay(p.GetRelayAddress()),
 		Started: wire.Time(p.GetStartedMs()),
-		Load:    Load{InFlight: p.GetInFlight(), Streams: p.GetStreams()}, Drained: p.GetDrained(),
+		Load:    Load{InFlight: p.GetInFlight(), Streams: p.GetStreams()}, Drained: p.GetDrained(), StateLost: p.GetStateLost(),
 	}
 }
 

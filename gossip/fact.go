@@ -78,6 +78,8 @@ type Particulars struct {
 	Started time.Time
 	// Drained is true while an operator has taken the node out of use.
 	Drained bool
+	// StateLost is true while the node may lack revocations, because it has lost its state file.
+	StateLost bool
 	// Load is the node's load at the last exchange of all facts.
 	Load Load
 }

@@ -44,7 +44,7 @@ func (m *Mesh) Describe(p Particulars) {
 	defer m.known.mu.Unlock()
 	before := m.known.own.particulars
 	m.known.own.particulars = p
-	if !before.Started.Equal(p.Started) || before.Version != p.Version || before.Drained != p.Drained ||
+	if !before.Started.Equal(p.Started) || before.Version != p.Version || before.Drained != p.Drained || before.StateLost != p.StateLost ||
 		before.ConfigHash != p.ConfigHash || before.AdminAddress != p.AdminAddress || before.RelayAddress != p.RelayAddress {
 		m.known.own.describe(true)
 	}

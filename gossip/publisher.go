@@ -119,7 +119,7 @@ func (a *publisher) self() []byte {
 		Version: wire.Cut(p.Version, wire.MaxVersion), ConfigHash: wire.Cut(p.ConfigHash, wire.MaxHash),
 		AdminAddress: wire.Cut(p.AdminAddress, wire.MaxAddress), StartedMs: wire.Milliseconds(p.Started),
 		InFlight: p.Load.InFlight, Streams: p.Load.Streams, KeyIds: a.keyIDs, Leaving: a.leaving,
-		RelayAddress: validRelay(p.RelayAddress), Drained: p.Drained,
+		RelayAddress: validRelay(p.RelayAddress), Drained: p.Drained, StateLost: p.StateLost,
 	})
 }
 

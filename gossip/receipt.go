@@ -31,6 +31,8 @@ type Receipt struct {
 	Mistimed bool
 	// Similar is a caller who is still served, and may be who a revocation means.
 	Similar string
+	// OtherAccount is a Unix user whom a revoked uid refuses, although it stands for another account.
+	OtherAccount string
 	// FollowsPeople is true if the node's revocations follow a person to another spelling, address or uid, and
 	// know cutoffs of certificates. Those of v0.15.0 do not.
 	FollowsPeople bool
@@ -73,6 +75,7 @@ func (ds *decisions) receive(r *wire.Receipt) {
 		Node: r.GetNode(), Unknown: r.GetUnknown(), Used: r.GetUsed(), Unsaved: r.GetUnsaved(), Mistimed: r.GetMistimed(),
 		Ended: int(min(r.GetEnded(), math.MaxInt32)), Open: int(min(r.GetOpen(), math.MaxInt32)),
 		Similar: wire.Cut(r.GetSimilar(), wire.MaxPerson), FollowsPeople: r.GetFollowsPeople(),
+		OtherAccount: wire.Cut(r.GetOtherAccount(), wire.MaxPerson),
 	}
 	close(all.changed)
 	all.changed = make(chan struct{})
@@ -86,7 +89,7 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 		Node: m.name, Kind: enumNumber[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
 		Unknown: r.Unknown, Ended: uint64(max(0, r.Ended)), Open: uint64(max(0, r.Open)), Used: r.Used,
 		Unsaved: r.Unsaved, Mistimed: r.Mistimed, AtMs: wire.Milliseconds(i.At), Similar: wire.Cut(r.Similar, wire.MaxPerson),
-		FollowsPeople: r.FollowsPeople,
+		FollowsPeople: r.FollowsPeople, OtherAccount: wire.Cut(r.OtherAccount, wire.MaxPerson),
 	}}))
 }
 

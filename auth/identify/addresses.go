@@ -137,18 +137,20 @@ func (d *Directory) identifiesBy(client, issuer, claim, value string) bool {
 	})
 }
 
-// servedAs returns entries for the spelling and the subject with which an entry's address was last served. It omits a
-// subject that has had another address too, because the revoked one may have changed hands.
-func (d *Directory) servedAs(e revocable.Entry) (entries []revocable.Entry) {
-	latest, other := d.oidc.served.of(e, d.now())
-	if latest.address != "" {
-		e.Name = latest.address // v0.15.0 does not ignore letter case
-		entries = append(entries, e)
+// servedAs returns entries for the subjects and the spellings with which a record's addresses were last served. It
+// omits a subject that has had another address too, because the revoked one may have changed hands.
+func (d *Directory) servedAs(record revocable.Record) (subjects, spellings []revocable.Entry) {
+	for _, e := range record.Entries() {
+		latest, other := d.oidc.served.of(e, d.now())
+		if latest.subject != "" && other.subject == "" {
+			subjects = append(subjects, revocable.SubjectEntry(e.Issuer, latest.subject, e.Audience))
+		}
+		if latest.address != "" {
+			e.Name = latest.address // v0.15.0 does not ignore letter case
+			spellings = append(spellings, e)
+		}
 	}
-	if latest.subject != "" && other.subject == "" {
-		entries = append(entries, revocable.Entry{Source: revocable.FromSubject, Name: latest.subject, Issuer: e.Issuer, Audience: e.Audience})
-	}
-	return entries
+	return subjects, spellings
 }
 
 // OtherAddresses returns the callers that were recently served with the same subject as a recorded address, but

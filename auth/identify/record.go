@@ -50,19 +50,12 @@ func (d *Directory) entriesOf(client string) []revocable.Entry {
 // Record adds the credentials for which a revoked name stands to that revocation's record, unless that is complete.
 // A client with people has none, because its revocation does not refuse them under other clients.
 //
-// Even a complete record gains what this process has learned about its entries: the subject that it has served under
-// an address, and the client that matches a Unix user by number.
+// Even a complete record gains the subjects that this process has served under its addresses. They come first, because
+// gossip drops the end of a long record, and other hosts cannot find them in their configuration.
 func (d *Directory) Record(name string, record revocable.Record) revocable.Record {
-	record = d.recordConfigured(name, record)
-	var learned []revocable.Entry
-	for _, e := range record.Entries() {
-		if e.Source == revocable.FromIDToken {
-			learned = append(learned, d.servedAs(e)...)
-		} else if e.Source == revocable.FromUnixUser {
-			learned = append(learned, d.ownClients(e.Name)...)
-		}
-	}
-	return record.With(learned...)
+	configured := d.recordConfigured(name, record)
+	subjects, spellings := d.servedAs(configured)
+	return record.With(subjects...).Merge(configured).With(spellings...)
 }
 
 func (d *Directory) recordConfigured(name string, record revocable.Record) revocable.Record {

@@ -38,10 +38,6 @@ func (r *RevokedPeople) addEntry(e revocable.Entry, revoked string) {
 		}
 		return
 	}
-	if e.Source == revocable.FromSubject {
-		e.Source = revocable.FromIDToken
-		e.Claim = "sub"
-	}
 	e.Name = fold(e.Claim, e.Name)
 	r.byEntry[e] = append(r.byEntry[e], revoked)
 	if e.Source == revocable.FromUnixUser {
@@ -71,6 +67,9 @@ func (r *RevokedPeople) recordingCredential(c credential) (revoked []string) {
 	case *certificate:
 		return r.byEntry[revocable.Entry{Source: revocable.FromCertificate, Name: c.leaf.Subject.CommonName}]
 	case *idToken:
+		for _, audience := range append([]string{""}, c.claims["aud"].values...) {
+			revoked = append(revoked, r.byEntry[revocable.SubjectEntry(c.issuer.url, c.claims["sub"].text(), audience)]...)
+		}
 		for _, claim := range r.recordedClaims {
 			e := revocable.Entry{Source: revocable.FromIDToken, Name: c.claims[claim].text(), Issuer: c.issuer.url, Claim: claim}
 			for _, e.Audience = range c.claims["aud"].values {

@@ -50,36 +50,40 @@ func (d *Directory) AccountOfToken(text string) (string, error) {
 	return "", errors.New("this host has not issued that token, and cannot tell whose it is: run the command on the host that issued it")
 }
 
-// indexAccounts indexes the revocation of a uid that has a record.
+// indexAccounts indexes the revocation of a uid that has a record. It spares the number if the account has another one
+// here, and until the first lookup can tell. If the account is not found, it may have another name.
 func (r *RevokedPeople) indexAccounts(name string, uid uint32, record revocable.Record) {
 	accounts := revocable.Accounts(record)
 	r.accounts = append(r.accounts, accounts...)
-	_, byNumber := r.d.numbers[uid]
-	hadNumberHere := slices.Contains(record.Entries(), revocable.UIDEntry(uid, ""))
-	if len(accounts) > 0 && !byNumber && !hadNumberHere {
-		r.onlyAccounts[name] = true
+	entries := record.Entries()
+	if _, byNumber := r.d.numbers[uid]; byNumber || slices.Contains(entries, revocable.UIDEntry(uid, "")) {
+		return
 	}
+	hadOther := slices.ContainsFunc(entries, func(e revocable.Entry) bool { return e.Source == revocable.FromUID })
+	mayExist := slices.ContainsFunc(accounts, func(account string) bool {
+		lookup := r.d.system.revoked.ids.get(account)
+		return lookup.err == nil || lookup.asked.IsZero()
+	})
+	r.onlyAccounts[name] = hadOther || mayExist
 }
 
 // SparesNumber reports whether a revoked name such as uid:1001 applies only to its recorded account, and not to
 // whoever has that number on this host.
 func (r *RevokedPeople) SparesNumber(name string) bool { return r != nil && r.onlyAccounts[name] }
 
-// LocalUID returns the uid of a recorded account on this host, as [RevokedPeople.ResolveUsers] has found it.
-func (d *Directory) LocalUID(record revocable.Record) (uid uint32, found bool) {
-	for _, name := range revocable.Accounts(record) {
-		if r := d.system.revoked.ids.get(name); r.err == nil {
-			return r.id, true
+// LocalUIDs returns entries for the uids that a record's Unix users have on this host, as far as
+// [RevokedPeople.ResolveUsers] has found them. With these, a user stays refused while the account cannot be looked up.
+// For a revoked uid, they apply to every client. For any other name, they apply only to the client that matches the uid
+// by number, because the system may give it to somebody else.
+func (d *Directory) LocalUIDs(name string, record revocable.Record) (entries []revocable.Entry) {
+	for _, account := range revocable.Accounts(record) {
+		switch r := d.system.revoked.ids.get(account); {
+		case r.err != nil:
+		case revocable.Name(name).Kind() == revocable.UID:
+			entries = append(entries, revocable.UIDEntry(r.id, ""))
+		case d.isUIDClient(r.id):
+			entries = append(entries, revocable.UIDEntry(r.id, d.numbers[r.id]))
 		}
 	}
-	return 0, false
-}
-
-// ownClients returns an entry for the client that matches a revoked Unix user by number, if there is one. With that
-// entry, the user stays refused while the account cannot be looked up.
-func (d *Directory) ownClients(user string) []revocable.Entry {
-	if r := d.system.revoked.ids.get(user); r.err == nil && d.isUIDClient(r.id) {
-		return []revocable.Entry{revocable.UIDEntry(r.id, d.numbers[r.id])}
-	}
-	return nil
+	return entries
 }

@@ -64,10 +64,11 @@ func (u *revokedUsers) start(names []string, changed func()) (pending []*userLoo
 	if len(due) == 0 {
 		return pending
 	}
+	first := slices.Contains(pending, lookup)
 	userLookupGuard.Go(func() {
 		before := u.ids.version()
 		u.ids.refresh(context.Background(), due)
-		if u.ids.version() != before {
+		if u.ids.version() != before || first {
 			changed()
 		}
 	}, func() { close(lookup.done) })
@@ -75,9 +76,9 @@ func (u *revokedUsers) start(names []string, changed func()) (pending []*userLoo
 }
 
 // ResolveUsers looks up the uids of the Unix users that a revoked name or its record covers, so that
-// [RevokedPeople.Of] finds them under a client that is matched by a numeric uid, and for [Directory.LocalUID]. Call
+// [RevokedPeople.Of] finds them under a client that is matched by a numeric uid, and for [Directory.LocalUIDs]. Call
 // it after a revocation, and every 30 seconds. It waits only for a name's first lookup, until that has lasted for
-// wait. If a uid changes, another goroutine calls changed. A failed lookup refuses nobody.
+// wait. After that lookup, and if a uid changes, another goroutine calls changed.
 func (r *RevokedPeople) ResolveUsers(wait time.Duration, changed func()) {
 	if r == nil {
 		return

@@ -786,7 +786,9 @@ type Particulars struct {
 	// relay_address is the host and port of the node's relay.
 	RelayAddress string `protobuf:"bytes,10,opt,name=relay_address,json=relayAddress,proto3" json:"relay_address,omitempty"`
 	// drained says that an operator has taken the node out of use for maintenance.
-	Drained       bool `protobuf:"varint,11,opt,name=drained,proto3" json:"drained,omitempty"`
+	Drained bool `protobuf:"varint,11,opt,name=drained,proto3" json:"drained,omitempty"`
+	// state_lost says that the node may lack revocations, because it has lost its state file.
+	StateLost     bool `protobuf:"varint,12,opt,name=state_lost,json=stateLost,proto3" json:"state_lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -887,6 +889,13 @@ func (x *Particulars) GetRelayAddress() string {
 func (x *Particulars) GetDrained() bool {
 	if x != nil {
 		return x.Drained
+	}
+	return false
+}
+
+func (x *Particulars) GetStateLost() bool {
+	if x != nil {
+		return x.StateLost
 	}
 	return false
 }
@@ -1132,6 +1141,9 @@ type Receipt struct {
 	// follows_people is true if the node's revocations follow a person to another spelling,
 	// address or uid, and know cutoffs of certificates. Releases up to v0.15.0 omit it.
 	FollowsPeople bool `protobuf:"varint,13,opt,name=follows_people,json=followsPeople,proto3" json:"follows_people,omitempty"`
+	// other_account is a Unix user whom a revoked uid refuses, although it stands for another
+	// account.
+	OtherAccount  string `protobuf:"bytes,14,opt,name=other_account,json=otherAccount,proto3" json:"other_account,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1255,6 +1267,13 @@ func (x *Receipt) GetFollowsPeople() bool {
 		return x.FollowsPeople
 	}
 	return false
+}
+
+func (x *Receipt) GetOtherAccount() string {
+	if x != nil {
+		return x.OtherAccount
+	}
+	return ""
 }
 
 // Report says how much of their limits clients use on a node. It goes from that node to
@@ -1517,7 +1536,7 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\bsections\x18\x02 \x03(\v2\x19.kuberelay.gossip.SectionR\bsections\"1\n" +
 	"\aSection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xbb\x02\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xda\x02\n" +
 	"\vParticulars\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1f\n" +
 	"\vconfig_hash\x18\x02 \x01(\tR\n" +
@@ -1531,7 +1550,9 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\aleaving\x18\t \x01(\bR\aleaving\x12#\n" +
 	"\rrelay_address\x18\n" +
 	" \x01(\tR\frelayAddress\x12\x18\n" +
-	"\adrained\x18\v \x01(\bR\adrainedJ\x04\b\a\x10\b\"\xe1\x01\n" +
+	"\adrained\x18\v \x01(\bR\adrained\x12\x1d\n" +
+	"\n" +
+	"state_lost\x18\f \x01(\bR\tstateLostJ\x04\b\a\x10\b\"\xe1\x01\n" +
 	"\bDecision\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\fR\x06target\x12\x18\n" +
@@ -1558,7 +1579,7 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"approvedBy\x12\x1c\n" +
 	"\taddresses\x18\t \x01(\tR\taddresses\x12\x16\n" +
 	"\x06covers\x18\n" +
-	" \x03(\fR\x06covers\"\xe8\x02\n" +
+	" \x03(\fR\x06covers\"\x8d\x03\n" +
 	"\aReceipt\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +
@@ -1573,7 +1594,8 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	" \x01(\bR\bmistimed\x12\x13\n" +
 	"\x05at_ms\x18\v \x01(\x04R\x04atMs\x12\x18\n" +
 	"\asimilar\x18\f \x01(\tR\asimilar\x12%\n" +
-	"\x0efollows_people\x18\r \x01(\bR\rfollowsPeople\"u\n" +
+	"\x0efollows_people\x18\r \x01(\bR\rfollowsPeople\x12#\n" +
+	"\rother_account\x18\x0e \x01(\tR\fotherAccount\"u\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +

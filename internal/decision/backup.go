@@ -80,7 +80,7 @@ func (s *State) adopt(backup *State, decided map[string]bool, now time.Time) (se
 			continue
 		}
 		r.Covers = s.recordOf(r.Client, now).Merge(r.Covers)
-		r.UID = ours[r.Client].UID // the backup may be another host's
+		r.Local = ours[r.Client].Local // the backup may be another host's
 		if !r.extends(ours, now) {
 			at := slices.IndexFunc(s.Revoked, func(own Revocation) bool { return own.Client == r.Client })
 			s.Revoked[at].Covers = r.Covers

@@ -46,7 +46,7 @@ func (s State) Since(before State, now time.Time) []Change {
 	for _, r := range s.Revoked {
 		earlier := was[r.Client]
 		earlier.Covers = r.Covers
-		earlier.UID = r.UID
+		earlier.Local = r.Local
 		if earlier != r {
 			add(Change{Client: r.Client, On: true, Reason: r.Reason}, subject{gossip.Revoke, gossip.ClientID(r.Client)})
 		}

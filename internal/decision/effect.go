@@ -16,6 +16,8 @@ type Effect struct {
 	Used  bool // the client was recently active, or the drained upstream still gets requests
 
 	Similar string // a caller who is still served, and may be who was meant: see [admin.Revoked]
+
+	OtherAccount string // see [admin.HostEffect]
 }
 
 // Target returns what a change is about.

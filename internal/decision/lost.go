@@ -41,11 +41,14 @@ func Loss(path string) error {
 	return nil
 }
 
+// MarkRecovered sets [State.Recovered], which is saved soon.
+func (s *Store) MarkRecovered() { s.changeSoon(func(next *State) { next.Recovered = true }) }
+
 // ForgetLoss deletes the marker file.
 func ForgetLoss(path string) error { return os.Remove(path + lostSuffix) }
 
 func describeLoss(path string) error {
 	return fmt.Errorf("certificates were issued, but this host started without its state file, so it has only the revocations that other hosts remember. "+
-		"Until it reaches one, it accepts only each user's latest certificate. "+
+		"Until it reaches one that has its state, it accepts only each user's latest certificate. "+
 		"Stop kuberelay and any socket units, and restore %s, or revoke again what is missing. Then delete %[1]s%s", path, lostSuffix)
 }

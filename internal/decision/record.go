@@ -1,8 +1,8 @@
 package decision
 
 import (
-	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip"
@@ -32,7 +32,7 @@ func (s *Store) CoversHere(name string) revocable.Record {
 	return s.Snapshot().revocationOf(name, time.Now()).CoversHere()
 }
 
-// Records returns what each revoked name covers on this host: its record, and its [Revocation.UID].
+// Records returns what each revoked name covers on this host: see [Revocation.CoversHere].
 func (s State) Records() map[string]revocable.Record {
 	records := make(map[string]revocable.Record, len(s.Revoked))
 	for _, r := range s.Revoked {
@@ -41,27 +41,22 @@ func (s State) Records() map[string]revocable.Record {
 	return records
 }
 
-// CoversHere returns the record, with an entry for [Revocation.UID].
-func (r Revocation) CoversHere() revocable.Record {
-	if r.UID == 0 {
-		return r.Covers
-	}
-	return r.Covers.With(revocable.UIDEntry(r.UID, ""))
-}
+// CoversHere returns the record with its local words.
+func (r Revocation) CoversHere() revocable.Record { return r.Covers.Merge(r.Local) }
 
-// SetUIDs sets [Revocation.UID] for the given names, if those are revoked. They are saved soon.
-func (s *Store) SetUIDs(uids map[string]uint32) {
+// AddLocal is [Store.AddToRecords] for [Revocation.Local].
+func (s *Store) AddLocal(words map[string]revocable.Record) {
 	s.changeSoon(func(next *State) {
 		for i, r := range next.Revoked {
-			next.Revoked[i].UID = cmp.Or(r.UID, uids[r.Client])
+			next.Revoked[i].Local = r.Local.Merge(words[r.Client])
 		}
 	})
 }
 
-// forgetUIDs is for a state that another host has written.
-func (s *State) forgetUIDs() {
+// forgetLocal is for a state that another host has written.
+func (s *State) forgetLocal() {
 	for i := range s.Revoked {
-		s.Revoked[i].UID = 0
+		s.Revoked[i].Local = ""
 	}
 }
 
@@ -106,14 +101,23 @@ func (s State) ShareRecords(peers []gossip.Intent, now time.Time) (longer []goss
 	return longer
 }
 
-// Unshared returns how many entries of a name's record have not fit into the decision that the peers know. It omits
-// those that a host learns after the decision, which may not have been sent yet.
+// Unshared returns how many entries of a name's record have not fit into the decision that the peers know. Further
+// spellings of an address do not count, nor do subjects, which a host may add after the decision.
 func (s State) Unshared(name string) int {
 	sent := s.latest()[subject{gossip.Revoke, gossip.ClientID(name)}]
 	if !sent.On {
 		return 0
 	}
 	whole := sent.Covers.Merge(s.recordOf(name, time.Now()))
-	count := func(r revocable.Record) int { return len(slices.DeleteFunc(r.Entries(), revocable.IsLearned)) }
+	count := func(r revocable.Record) int {
+		distinct := make(map[revocable.Entry]bool)
+		for _, e := range slices.DeleteFunc(r.Entries(), revocable.IsLearned) {
+			if e.Source == revocable.FromIDToken {
+				e.Name = strings.ToLower(e.Name)
+			}
+			distinct[e] = true
+		}
+		return len(distinct)
+	}
 	return count(whole) - count(sent.Covers)
 }

@@ -40,6 +40,9 @@ type State struct {
 	Presented []Presented `json:"presented,omitempty"`
 	// Peers are the other hosts of the installation, including those that are down.
 	Peers []gossip.KnownPeer `json:"peers,omitempty"`
+	// Recovered is true if this host has had the decisions of a peer that had not lost its own. It is set only after a
+	// [Loss].
+	Recovered bool `json:"recovered,omitempty"`
 	// Notices are the notifications that the webhook has not accepted yet, as package webhook encodes them.
 	Notices json.RawMessage `json:"notices,omitempty"`
 }
@@ -60,9 +63,8 @@ type Revocation struct {
 	Reason string    `json:"reason,omitempty"`
 	// Covers loses no entry until the revocation ends. Releases up to v0.11.0 drop it when they save.
 	Covers revocable.Record `json:"covers,omitempty"`
-	// UID is the number that the account of a revoked uid has had on this host, so that it stays refused under a new
-	// name. 0 means unknown. It is not sent to the peers.
-	UID uint32 `json:"uid,omitempty"`
+	// Local has the words of the record that hold only on this host, such as uids. It is not sent to the peers.
+	Local revocable.Record `json:"local,omitempty"`
 }
 
 // intent returns the revocation in gossip's form.
@@ -116,7 +118,7 @@ func (s State) clone() State {
 }
 
 func (s State) equal(other State) bool {
-	return s.SameDecisions(other) && s.HostDrained.Equal(other.HostDrained) &&
+	return s.SameDecisions(other) && s.HostDrained.Equal(other.HostDrained) && s.Recovered == other.Recovered &&
 		slices.Equal(s.Presented, other.Presented) && bytes.Equal(s.Notices, other.Notices) &&
 		slices.EqualFunc(s.Peers, other.Peers, gossip.KnownPeer.Equal)
 }
@@ -205,7 +207,7 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 		i, found := latest[subject{gossip.Revoke, gossip.ClientID(r.Client)}]
 		if r.expired(now) { // the name may have been revoked anew
 			r.Covers = ""
-			r.UID = 0
+			r.Local = ""
 		}
 		switch {
 		case found && !holds(i, now):

@@ -43,7 +43,7 @@ func Open(path string, log *zap.Logger, p stall.Subject) (*Store, error) {
 		s.state.forgetGrants()
 	}
 	if s.state.Host != s.host {
-		s.state.forgetUIDs()
+		s.state.forgetLocal()
 	}
 	s.file.state = s.state
 	s.backups.initial = s.state.Recorded

@@ -1,7 +1,6 @@
 package decision
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -76,7 +75,7 @@ func (s *Store) RevokeAll(all []Revocation) error {
 			r.Until = r.Until.Truncate(time.Millisecond).UTC() // the precision that peers have
 			earlier := next.revocationOf(r.Client, r.Since)
 			r.Covers = r.Covers.Merge(earlier.Covers)
-			r.UID = cmp.Or(earlier.UID, r.UID)
+			r.Local = earlier.Local.Merge(r.Local)
 			next.Revoked = slices.DeleteFunc(next.Revoked, func(old Revocation) bool { return old.Client == r.Client })
 			next.Revoked = append(next.Revoked, r)
 			next.queue(r.intent())

@@ -195,6 +195,18 @@ var rules = []rule{
 
 	// Revocations, access requests and drains.
 	{
+		"a host without its state refuses replaced certificates", "daemon.TestAReplacedCertificateIsRefusedWhileTheStateIsLost",
+		"daemon/decisions.go", with("d.replacedCertificates()", "nil"),
+	},
+	{
+		"deleting the mark of a lost state ends that", "daemon.TestAReplacedCertificateIsRefusedWhileTheStateIsLost",
+		"daemon/decisions.go", without("d.followLoss()"),
+	},
+	{
+		"a token of another host revokes its owner", "daemon.TestATokenOfAnotherHostRevokesItsOwnerOrNobody",
+		"daemon/wire.go", with("Directory.AccountOfToken({{text}})", `""`),
+	},
+	{
 		"an expired client credential loses its streams", "daemon.TestAnExpiredTokenLosesItsWatch",
 		"daemon/decisions.go", without("d.life.loop(clientExpiryGuard, func(ctx context.Context) { d.enforcer.WatchExpiry(ctx, d.pulse.Of(stuckRequests)) })"),
 	},

@@ -6,11 +6,10 @@ import (
 )
 
 func TestTheStoredFormOfWhatAHostLearns(t *testing.T) {
-	const stored = "unixUser:ann subject:https://corp#a%23b subject:https://corp#7#web uid:1001 uid:1001#job match:1f2e settled"
+	const stored = "unixUser:ann subject:9ab61906818a5b4f subject:a795c44923c65e6a uid:1001 uid:1001#job match:1f2e settled"
 	entries := []Entry{
 		{Source: FromUnixUser, Name: "ann"},
-		{Source: FromSubject, Issuer: "https://corp", Name: "a#b"},
-		{Source: FromSubject, Issuer: "https://corp", Name: "7", Audience: "web"},
+		SubjectEntry("https://corp", "7#web", ""), SubjectEntry("https://corp", "7", "web"),
 		UIDEntry(1001, ""), UIDEntry(1001, "job"),
 	}
 	open := WithMatches(Record("").With(entries...), []string{"1f2e", "1f2e"})

@@ -12,6 +12,8 @@ const (
 	matchWord = "match:"
 	// settled says that no other client inherits the revocation any more.
 	settled = "settled"
+	// Configured is a word for one host alone: its configuration has had the revoked client.
+	Configured Record = "configured"
 )
 
 // WithMatches appends the hashes that r lacks.

@@ -2,6 +2,8 @@ package revocable
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -20,13 +22,13 @@ import (
 //	unixUser:NAME
 //	idToken:ISSUER#CLAIM=VALUE
 //	idToken:ISSUER#CLAIM=VALUE#AUDIENCE
-//	subject:ISSUER#SUBJECT
-//	subject:ISSUER#SUBJECT#AUDIENCE
+//	subject:HASH
 //	uid:NUMBER
 //	uid:NUMBER#CLIENT
 //	client:NAME
 //	owner:NAME
 //	match:HASH
+//	configured
 //	settled
 //	complete
 //
@@ -50,7 +52,7 @@ const (
 
 // The sources of the entries that a host learns by itself, and not from the configuration.
 const (
-	// FromSubject is the subject of the ID tokens that had a recorded address.
+	// FromSubject is the subject of the ID tokens that had a recorded address: see [SubjectEntry].
 	FromSubject Source = "subject"
 	// FromUID is the uid that a recorded Unix user had.
 	FromUID Source = "uid"
@@ -62,7 +64,7 @@ func IsLearned(e Entry) bool { return e.Source == FromSubject || e.Source == Fro
 // Entry is one individual's credential in a [Record].
 type Entry struct {
 	Source Source
-	// Name is a token's fingerprint, a common name, a Unix user's name or uid, a subject, or the value of Claim.
+	// Name is a token's fingerprint, a common name, a Unix user's name or uid, a subject's hash, or the value of Claim.
 	Name string
 	// These are only for ID tokens. An empty Audience stands for all.
 	Issuer, Claim, Audience string
@@ -73,6 +75,13 @@ type Entry struct {
 // UIDEntry returns the entry of a uid. client may be empty.
 func UIDEntry(uid uint32, client string) Entry {
 	return Entry{Source: FromUID, Name: strconv.FormatUint(uint64(uid), 10), Client: client}
+}
+
+// SubjectEntry returns the entry of an issuer's subject. An empty audience stands for all. The entry has only a hash,
+// so that it fits into a gossip message beside the others.
+func SubjectEntry(issuer, subject, audience string) Entry {
+	sum := sha256.Sum256([]byte(escape(issuer) + "#" + escape(subject) + "#" + escape(audience)))
+	return Entry{Source: FromSubject, Name: hex.EncodeToString(sum[:8])}
 }
 
 // Accounts returns the names of a record's Unix users.
@@ -88,11 +97,8 @@ func Accounts(r Record) (names []string) {
 // String returns the entry's word.
 func (e Entry) String() string {
 	word := string(e.Source) + ":"
-	if e.Source == FromIDToken || e.Source == FromSubject {
-		word += escape(e.Issuer) + "#"
-	}
 	if e.Source == FromIDToken {
-		word += escape(e.Claim) + "="
+		word += escape(e.Issuer) + "#" + escape(e.Claim) + "="
 	}
 	word += escape(e.Name)
 	if scope := cmp.Or(e.Audience, e.Client); scope != "" {
@@ -122,14 +128,11 @@ func parseEntry(word string) (e Entry, ok bool) {
 	source, rest, _ := strings.Cut(word, ":")
 	e = Entry{Source: Source(source), Name: rest}
 	switch e.Source {
-	case FromToken, FromCertificate, FromUnixUser:
+	case FromToken, FromCertificate, FromUnixUser, FromSubject:
 	case FromIDToken:
 		e.Issuer, rest, _ = strings.Cut(rest, "#")
 		rest, e.Audience, _ = strings.Cut(rest, "#")
 		e.Claim, e.Name, _ = strings.Cut(rest, "=")
-	case FromSubject:
-		e.Issuer, rest, _ = strings.Cut(rest, "#")
-		e.Name, e.Audience, _ = strings.Cut(rest, "#")
 	case FromUID:
 		e.Name, e.Client, _ = strings.Cut(rest, "#")
 	default:

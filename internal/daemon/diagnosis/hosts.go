@@ -133,8 +133,8 @@ func (r *report) member(all []admin.PeerStatus, p admin.PeerStatus, gone bool) {
 	r.of = "peer " + p.Name
 	if p.Self {
 		r.of = "gossip"
-		removal = r.fail // a removed host is not ready
-		severity = Warning
+		removal = r.fail // a removed host serves nobody
+		severity = Error
 	} else if gone {
 		conflict = r.add
 	}

@@ -48,6 +48,7 @@ func (e *Enforcer) Effect(of decision.Target) decision.Effect {
 	if of.Client != "" {
 		effect.Used = e.HasCalled(of.Client)
 		effect.Similar = e.similar(of.Client)
+		effect.OtherAccount = e.otherAccount(of.Client)
 	} else if c := e.cluster(of.Upstream.Cluster); c != nil && e.o.Store.IsDrained(of.Upstream.Cluster, of.Upstream.ID) {
 		_, effect.Open = e.atUpstream(c, of.Upstream.ID)
 		effect.Used = !hasAlternative(c, of.Upstream.ID)
@@ -74,41 +75,32 @@ func (e *Enforcer) HasCalled(name string) bool {
 // similar returns the value of [admin.Revoked].Similar for a revoked name.
 func (e *Enforcer) similar(name string) string {
 	a := e.o.Access.Load()
-	if revocable.Name(name).Kind() == revocable.UID {
-		if _, known := a.Directory.LocalUID(a.Records[name]); known {
-			return ""
-		}
-		return e.Spared(name) // the account may have another name here
-	}
 	bare := a.Directory.Unprefixed(name)
 	spellings := slices.DeleteFunc(callers(a), func(caller string) bool {
 		theirs := a.Directory.Unprefixed(caller)
 		return theirs == bare || !strings.EqualFold(theirs, bare)
 	})
-	return firstServed(a, slices.Concat(spellings, a.Directory.OtherAddresses(a.Records[name])))
+	for _, caller := range slices.Concat(spellings, a.Directory.OtherAddresses(a.Records[name])) {
+		if a.RevocationOf(caller, time.Now()) == "" {
+			return caller
+		}
+	}
+	return ""
 }
 
-// Spared returns the client or person who has a revoked uid on this host, and is served because the revocation
-// means another account; "" if there is none. It waits briefly for the system's user database.
-func (e *Enforcer) Spared(name string) string {
+// otherAccount returns the Unix user whom a revoked uid refuses on this host, if that is not the recorded account. It
+// waits briefly for the system's user database.
+func (e *Enforcer) otherAccount(name string) string {
 	a := e.o.Access.Load()
-	uid, _ := revocable.Name(name).UID()
-	if !a.RevokedPeople.SparesNumber(name) {
+	uid, isUID := revocable.Name(name).UID()
+	recorded := revocable.Accounts(a.Records[name])
+	if !isUID || len(recorded) == 0 || a.RevokedPeople.SparesNumber(name) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupWaitOfDecision)
 	defer cancel()
-	if slices.Contains(revocable.Accounts(a.Records[name]), a.Directory.AccountOf(ctx, uid)) {
-		return ""
-	}
-	return firstServed(a, a.Directory.NamesOfUser(uid))
-}
-
-func firstServed(a *admission.Access, names []string) string {
-	for _, name := range names {
-		if a.RevocationOf(name, time.Now()) == "" {
-			return name
-		}
+	if account := a.Directory.AccountOf(ctx, uid); !slices.Contains(recorded, account) {
+		return account
 	}
 	return ""
 }

@@ -36,8 +36,8 @@ type Options struct {
 	Log      *zap.Logger
 	Pulse    stall.Subject // of the lock on decisions
 	Event    func(admin.Event)
-	// Replaced names certificates whose revocations this host may have lost. They are refused until the decisions of a
-	// peer are in effect, or until [Enforcer.ServeReplaced].
+	// Replaced names certificates whose revocations this host may have lost. They are refused until
+	// [Enforcer.ServeReplaced].
 	Replaced map[string]bool
 }
 
@@ -121,9 +121,6 @@ func (e *Enforcer) Reapply() {
 // Exchange takes the lock on decisions and calls [Enforcer.Commit]. It logs the error, since no operator is
 // waiting for it.
 func (e *Enforcer) Exchange() {
-	if e.Peers.Informed() { // asked first, so that the exchange includes those decisions
-		defer e.ServeReplaced()
-	}
 	defer e.resolveRevoked(lookupWaitOfDecision)
 	e.deciding.Lock()
 	defer e.deciding.Unlock()

@@ -3,6 +3,7 @@ package enforce_test
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -90,21 +91,21 @@ func TestARevokedUIDStandsForItsAccount(t *testing.T) {
 		cfg     config.Configuration
 		account string // on the host that has revoked Ben's number
 		served  []bool
-		similar string
+		other   string // refused besides that account
 	}{
 		"their own clients":      {byNames, "kr-ann", []bool{false, true}, ""},
 		"a group's people":       {clients(people("dev", "", byGroup("kr-ann"), byGroup("kr-ben"))), "kr-ann", []bool{false, true}, ""},
 		"one shared client":      {clients(single("dev", byGroup("kr-ann"), byGroup("kr-ben"))), "kr-ann", []bool{false, true}, ""},
-		"a client of the number": {clients(single("ann", byUser("kr-ann")), single("job", byUID("kr-ben"))), "kr-ann", []bool{false, false}, ""},
-		"no such account here":   {byNames, "kr-eve", []bool{true, true}, "ben"},
+		"a client of the number": {clients(single("ann", byUser("kr-ann")), single("job", byUID("kr-ben"))), "kr-ann", []bool{false, false}, "kr-ben"},
+		"no such account here":   {byNames, "kr-eve", []bool{true, false}, "kr-ben"},
 		"an unknown account":     {byNames, "", []bool{true, false}, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := startHost(t, c.cfg)
 			h.decide(func() error { return h.Revoke("uid:42002", enforce.Owner{UnixUser: c.account}, time.Time{}, "") })
 			h.want("with "+what, callers, c.served...)
-			if got := h.Effect(decision.Target{Client: "uid:42002"}).Similar; got != c.similar {
-				t.Errorf("with %s, the operator is told of %q, want %q", what, got, c.similar)
+			if got := h.Effect(decision.Target{Client: "uid:42002"}).OtherAccount; got != c.other {
+				t.Errorf("with %s, the operator is told of %q, want %q", what, got, c.other)
 			}
 		})
 	}
@@ -137,9 +138,34 @@ func TestARevokedUsersOwnClientStaysRefusedInADirectoryOutage(t *testing.T) {
 		callers := []credential{process("kr-ann", ""), process("kr-ben", "")}
 		h.restart(clients(single("own", byUID("kr-ann")), container, dev))
 		h.want("in the outage", callers, false, true)
-		h.reload(clients(single("successor", byUID("kr-ann")), container, dev))
-		h.want("once the uid has another client", callers, true, true)
+		if shared := h.o.Store.RecordOf("dev/kr-ann"); strings.Contains(string(shared), "uid:") {
+			t.Errorf("the peers, whose uids may differ, get %q", shared)
+		}
 	})
+}
+
+func TestRenamingAClientFreesTheUIDOfARevokedUser(t *testing.T) {
+	outage := fakeAccounts(t)
+	synctest.Test(t, func(t *testing.T) {
+		h := startHost(t, clients(single("own", byUID("kr-ann")), people("dev", "", byGroup("kr-ann"))))
+		h.revoke("dev/kr-ann", time.Time{})
+		next := clients(single("successor", byUID("kr-ann")), people("dev", "", byGroup("kr-ben")))
+		h.reload(next)
+		h.want("while she has the uid", []credential{process("kr-ann", "")}, false)
+		renameAccount(t, outage, "kr-ann", "kr-carl")
+		h.restart(next)
+		h.want("once it is somebody else's", []credential{process("kr-ann", "")}, true)
+	})
+}
+
+func TestTheSubjectIsTheLastThatALongRecordLoses(t *testing.T) {
+	h, _, login := namedBy(t, "preferred_username")
+	h.want("at first", []credential{login("1", "Ann@example.org")}, true)
+	h.revoke("dev/ann@example.org", time.Time{})
+	words := h.o.Store.RecordOf("dev/ann@example.org").Words()
+	if !strings.HasPrefix(words[0], "subject:") || !strings.HasSuffix(words[len(words)-1], "=Ann@example.org") {
+		t.Errorf("the record is %q", words)
+	}
 }
 
 func TestARevokedGroupThatARestartRenames(t *testing.T) {
@@ -158,7 +184,7 @@ func TestARevokedGroupThatARestartRenames(t *testing.T) {
 	}
 
 	h := revoked()
-	if got := h.o.Store.RecordOf("vendors"); got != "complete match:499164c4298a match:395b3bc9310b" { // state files have these hashes
+	if got := h.o.Store.RecordOf("vendors"); got != "complete match:499164c4298a match:395b3bc9310b match:people" { // state files have these hashes
 		t.Errorf("the record is %q", got)
 	}
 	h.restart(group("suppliers", "acme"))
@@ -178,6 +204,17 @@ func TestARevokedGroupThatARestartRenames(t *testing.T) {
 	h = revoked()
 	h.restart(group("staff", "acme", "staff"))
 	h.want("in a client that has others too", []credential{certificate("ben", "staff")}, true)
+
+	record := revoked().o.Store.RecordOf("vendors")
+	h = startHost(t, clients())
+	h.decide(func() error { return h.o.Store.RevokeAll([]decision.Revocation{{Client: "vendors", Covers: record}}) })
+	h.restart(group("suppliers", "acme"))
+	h.want("on a host that has never had the old name", member, false)
+
+	h = startHost(t, clients(single("shared", byOrganization("acme"))))
+	h.revoke("shared", time.Time{})
+	h.restart(group("team", "acme"))
+	h.want("after one shared user has become people", member, true)
 
 	h = revoked()
 	h.restart(clients())

@@ -21,6 +21,10 @@ type matchIndex struct {
 	owners   map[string]string // the client's name, by hash
 }
 
+// hasPeople counts as a further match of a client with people. So a revoked client that was one user is not found in
+// a group that replaces it, as in [clientChanges.newNames].
+const hasPeople = "people"
+
 func indexMatches(cfg *config.Configuration) *matchIndex {
 	index := &matchIndex{make(map[string][]string, len(cfg.Clients)), make(map[string]string, len(cfg.Clients))}
 	for i := range cfg.Clients {
@@ -29,6 +33,9 @@ func indexMatches(cfg *config.Configuration) *matchIndex {
 			hash := keyOf(m, cfg.Issuers).hash()
 			index.byClient[c.Name] = append(index.byClient[c.Name], hash)
 			index.owners[hash] = c.Name
+		}
+		if c.People != nil {
+			index.byClient[c.Name] = append(index.byClient[c.Name], hasPeople)
 		}
 	}
 	return index
@@ -77,8 +84,8 @@ func (index *matchIndex) laterNames(r decision.Revocation) (names []string) {
 }
 
 // follow returns a client's record with its present names and matches. It settles the record once the client is
-// deleted, or revoked under its new names, so that a client that gets those matches later is served. ends has the
-// end of each revocation.
+// deleted from this host, or revoked under its new names, so that a client that gets those matches later is served.
+// ends has the end of each revocation.
 func (index *matchIndex) follow(d *identify.Directory, r decision.Revocation, ends map[string]time.Time) revocable.Record {
 	record := r.Covers
 	if index.has(r.Client) {
@@ -88,6 +95,9 @@ func (index *matchIndex) follow(d *identify.Directory, r decision.Revocation, en
 		return record
 	}
 	names := index.laterNames(r)
+	if len(names) == 0 && r.Local.Merge(revocable.Configured) != r.Local { // this host may not have been updated yet
+		return record
+	}
 	if !slices.ContainsFunc(names, func(name string) bool {
 		until, revoked := ends[name]
 		return !revoked || decision.Shortens(until, r.Until)

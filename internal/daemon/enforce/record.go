@@ -1,6 +1,7 @@
 package enforce
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -19,10 +20,13 @@ type Owner struct {
 // on decisions, and then calls [Enforcer.Commit].
 func (e *Enforcer) Revoke(name string, owner Owner, until time.Time, reason string) error {
 	former, _ := e.splitRemoved(name)
-	r := decision.Revocation{Client: name, Until: until, Reason: reason, UID: owner.UID}
+	r := decision.Revocation{Client: name, Until: until, Reason: reason}
 	r.Covers = revocable.WithOwner(e.o.Store.RecordOf(name).Reopened().Merge(former), owner.Client)
 	if owner.UnixUser != "" {
 		r.Covers = r.Covers.With(revocable.Entry{Source: revocable.FromUnixUser, Name: owner.UnixUser})
+	}
+	if owner.UID != 0 {
+		r.Local = r.Local.With(revocable.UIDEntry(owner.UID, ""))
 	}
 	r.Covers = e.filled(e.o.Access.Load().Directory, r, e.o.Store.Revocations())
 	return e.o.Store.RevokeAll([]decision.Revocation{r})
@@ -37,27 +41,40 @@ func (e *Enforcer) filled(d *identify.Directory, r decision.Revocation, ends map
 	return e.matches().follow(d, r, ends)
 }
 
+// local returns [decision.Revocation.Local] with all that this host can add. It has one entry for each uid, so that
+// renaming a client frees its uid for somebody else.
+func (e *Enforcer) local(d *identify.Directory, r decision.Revocation) revocable.Record {
+	for _, uid := range d.LocalUIDs(r.Client, r.Covers) {
+		if !slices.ContainsFunc(r.Local.Entries(), func(known revocable.Entry) bool { return known.Name == uid.Name }) {
+			r.Local = r.Local.With(uid)
+		}
+	}
+	if len(revocable.Matches(r.Covers)) > 0 && (e.matches().has(r.Client) || len(e.matches().laterNames(r)) > 0) {
+		return r.Local.Merge(revocable.Configured)
+	}
+	return r.Local
+}
+
 // fillRecords adds what the records lack under a configuration. That concerns the revocations of earlier releases,
 // those that were too long for gossip, renamed clients, and what only this host knows about a person. It reports
 // whether any record has changed. The caller holds the lock on decisions.
 func (e *Enforcer) fillRecords(d *identify.Directory) bool {
 	filled := make(map[string]revocable.Record)
-	uids := make(map[string]uint32)
+	local := make(map[string]revocable.Record)
 	ends := e.o.Store.Revocations()
 	for _, r := range e.o.Store.Snapshot().Revoked {
 		if longer := e.filled(d, r, ends); longer != r.Covers {
+			r.Covers = longer
 			filled[r.Client] = longer
 		}
-		if revocable.Name(r.Client).Kind() == revocable.UID && r.UID == 0 {
-			if uid, _ := d.LocalUID(r.Covers); uid != 0 {
-				uids[r.Client] = uid
-			}
+		if longer := e.local(d, r); longer != r.Local {
+			local[r.Client] = longer
 		}
 	}
-	if len(filled)+len(uids) == 0 {
+	if len(filled)+len(local) == 0 {
 		return false
 	}
-	e.o.Store.SetUIDs(uids)
+	e.o.Store.AddLocal(local)
 	e.o.Store.AddToRecords(filled)
 	e.Peers.ExchangeSoon()
 	return true

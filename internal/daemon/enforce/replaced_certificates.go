@@ -2,11 +2,14 @@ package enforce
 
 // ServeReplaced ends the refusal of the certificates in [Options].Replaced.
 func (e *Enforcer) ServeReplaced() {
-	if a := e.o.Access.Load(); a == nil || len(a.Replaced) == 0 {
-		return
-	}
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
 	e.replaced = nil
 	e.publish(new(*e.o.Access.Load()))
+}
+
+// RefusesReplaced reports whether any certificate in [Options].Replaced is still refused.
+func (e *Enforcer) RefusesReplaced() bool {
+	a := e.o.Access.Load()
+	return a != nil && len(a.Replaced) > 0
 }

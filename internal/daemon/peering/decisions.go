@@ -223,8 +223,12 @@ func (d *decisions) AwaitDecisions(ctx context.Context) {
 	d.decided()
 }
 
-// Informed reports whether the decisions of some peer have arrived since this process started.
-func (d *decisions) Informed() bool { return d != nil && d.joined.Load() }
+// Informed reports whether this host has the decisions of a live peer that has not lost its state.
+func (d *decisions) Informed() bool {
+	return d != nil && d.joined.Load() && slices.ContainsFunc(d.gossip.Snapshot().Peers, func(p gossip.Peer) bool {
+		return p.State == gossip.PeerAlive && !p.Started.IsZero() && !p.StateLost
+	})
+}
 
 // Uninformed reports whether this host, which started at the given time, may still lack revocations that
 // were made while it was down. Gossip has to be enabled.

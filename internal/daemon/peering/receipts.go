@@ -97,6 +97,7 @@ func (d *decisions) receipt(i gossip.Intent, now time.Time) (r gossip.Receipt) {
 			r.Open += e.Open
 			r.Used = r.Used || e.Used
 			r.Similar = e.Similar // a revocation has one target
+			r.OtherAccount = e.OtherAccount
 		}
 		r.Unknown = len(targets) == 0
 	}
@@ -115,12 +116,13 @@ func (d *decisions) Hosts(ctx context.Context, kind gossip.IntentKind, target st
 	receipts, silent := d.gossip.Receipts(ctx, kind, target)
 	own := admin.HostEffect{
 		Host: d.name, Ended: here.Ended, Open: here.Open, Used: here.Used, Similar: here.Similar, Unsaved: unsaved,
+		OtherAccount: here.OtherAccount,
 	}
 	hosts := &admin.Hosts{Silent: silent, Applied: []admin.HostEffect{own}}
 	for _, r := range receipts {
 		hosts.Applied = append(hosts.Applied, admin.HostEffect{
 			Host: r.Node, Unknown: r.Unknown, Ended: r.Ended, Open: r.Open, Used: r.Used,
-			Unsaved: r.Unsaved, Mistimed: r.Mistimed, Similar: r.Similar, Outdated: !r.FollowsPeople,
+			Unsaved: r.Unsaved, Mistimed: r.Mistimed, Similar: r.Similar, Outdated: !r.FollowsPeople, OtherAccount: r.OtherAccount,
 		})
 	}
 	return hosts

@@ -70,8 +70,8 @@ func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Int
 		return i, false, &admin.InvalidError{Err: fmt.Errorf(
 			"no host is named %s, so nothing was removed. It is the address of the running host %s: to remove that host, give its name",
 			host, found[0].Name)}
-	case on && found[0].Name == d.name && len(all) == 1:
-		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s is the only host of the installation: stop it instead", d.name)}
+	case on && len(all) == 1 && found[0].Name == all[0].Name:
+		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s is the only host of the installation: stop it instead", all[0].Name)}
 	}
 	return found[0], alive[found[0].Name], nil
 }

@@ -98,3 +98,15 @@ func TestAnAddressDoesNotRemoveARunningHostOfAnotherName(t *testing.T) {
 		t.Errorf("a host that is named by its address: %+v, %v", done, err)
 	}
 }
+
+func TestARemovedHostCannotRemoveTheLastOne(t *testing.T) {
+	n := newNetwork(t)
+	a := n.host("a")
+	added := Added{Node: "b", Name: "b", Address: "192.0.2.9"}
+	if _, err := a.remove("a", true, added); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.remove("b", true, added); !strings.Contains(fmt.Sprint(err), "b is the only host") {
+		t.Errorf("removing the last host: %v", err)
+	}
+}

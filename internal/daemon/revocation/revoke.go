@@ -86,10 +86,7 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 		done.Unsaved = !s.o.Store.HasFile()
 	}
 	if revocable.Name(typed).Kind() == revocable.UID && !o.Lift {
-		done.UnixUser = cmp.Or(o.UnixUser, strings.Join(revocable.Accounts(s.o.Store.RecordOf(typed)), ", "))
-		if o.UnixUser == "" { // the operator may mean whoever has the number here
-			done.Similar = cmp.Or(s.enforcer.Spared(typed), done.Similar)
-		}
+		done.UnixUser = strings.Join(revocable.Accounts(s.o.Store.RecordOf(typed)), ", ")
 	}
 	if client != nil && !o.Lift {
 		namesakes := resolver.namesakes(client)
@@ -176,18 +173,29 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 	return done, nil
 }
 
-// CheckOrder returns the error with which [Service.Order] would refuse an order's name.
+// CheckOrder returns the error with which [Service.Order] would refuse an order's name. It also refuses what could
+// only be the name of a Unix user whom the system does not know, because that may be a typo.
 func (s *Service) CheckOrder(ctx context.Context, o admin.RevokeOrder) error {
 	if o.Client == "" {
 		return errors.New("a name is empty")
 	}
-	o.Client = s.newNameResolver(ctx).resolve(s.nameOf(o.Client), o.Lift)[0]
+	typed := s.nameOf(o.Client)
+	resolver := s.newNameResolver(ctx)
+	names := resolver.resolve(typed, o.Lift)
+	mayBeMeant := func(name string) bool { return !slices.Contains(resolver.unknown, name) || s.o.Store.IsRevoked(name) }
+	if resolver.failed == nil && !slices.ContainsFunc(names, mayBeMeant) {
+		return fmt.Errorf("%q is no client, and this system knows no such user: correct the name, or give it alone if the account was deleted", typed)
+	}
+	o.Client = names[0]
 	return s.check(ctx, o)
 }
 
 // check returns an error unless an order's resolved name is valid.
 func (s *Service) check(ctx context.Context, o admin.RevokeOrder) error {
-	if err := s.revocable(o.Client); err != nil || o.Lift || o.UnixUser != "" { // a token's uid may be another host's
+	if err := s.revocable(o.Client); err != nil {
+		return err
+	}
+	if err := s.checkAccount(ctx, o); err != nil || o.Lift || o.UnixUser != "" { // a token's uid may be another host's
 		return err
 	}
 	if err := s.matchable(ctx, o.Client); err != nil {
@@ -202,7 +210,7 @@ func (s *Service) revoke(ctx context.Context, o admin.RevokeOrder, may permit) (
 		return effect, "", err
 	}
 	ctx = context.WithoutCancel(ctx) // an operator who loses the connection still wants the revocation
-	owner := s.ownerOf(ctx, o.Client, o.UnixUser)
+	owner := s.ownerOf(ctx, o)
 	applied := false
 	err = s.enforcer.Decide(ctx, func() error {
 		if s.shortens(o.Client, o.Until) {

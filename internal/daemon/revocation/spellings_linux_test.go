@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 const getent = `#!/bin/sh
@@ -58,6 +60,23 @@ func TestAUnixUserIsRevokedAndLiftedInAnySpelling(t *testing.T) {
 	}
 }
 
+func TestOneOfSeveralNamesMustNotBeAnUnknownUnixUser(t *testing.T) {
+	s := withDirectory(t)
+	_, err := s.Revoke("eng/deleted", time.Time{}, "")
+	wantError(t, err, "")
+	for typed, want := range map[string]string{
+		`CORP\ann`: "", "own": "", "deleted": "", "broken": "", "onw": "no such user", "eng/onw": "no such user",
+		"": "is empty", "own/ann": "omit the slash",
+	} {
+		for _, lift := range []bool{false, true} {
+			wantError(t, s.CheckOrder(t.Context(), admin.RevokeOrder{Client: typed, Lift: lift}), want)
+		}
+	}
+	if got := s.revokedNames(); got != "eng/deleted" {
+		t.Errorf("revoked are %q", got)
+	}
+}
+
 func TestPersonNameHasTheSystemsSpelling(t *testing.T) {
 	s := withDirectory(t)
 	for typed, want := range map[string]string{`CORP\ann`: "ann@corp", "c:Ann@corp": "c:ann@corp", "Eve": "Eve", "broken": ""} {
@@ -75,4 +94,26 @@ func TestTheRevocationOfAUIDNamesItsUser(t *testing.T) {
 			t.Errorf("%s: %+v, %v, want the user %q", name, done, err, want)
 		}
 	}
+}
+
+func TestTwoAccountsNeverShareTheRevocationOfAUID(t *testing.T) {
+	s := newService(t)
+	name := revocable.OfUID(guestUID()).String()
+	order := func(o admin.RevokeOrder, want string) {
+		t.Helper()
+		o.Client = name
+		o.Record = permitted
+		_, err := s.Order(t.Context(), o)
+		wantError(t, err, want)
+	}
+	const refusal = `is revoked for the Unix user "kr-ann"`
+	order(admin.RevokeOrder{UnixUser: "kr-ann"}, "")
+	order(admin.RevokeOrder{UnixUser: "kr-bob", Until: time.Now().Add(time.Hour)}, refusal)
+	order(admin.RevokeOrder{UnixUser: "kr-bob", Lift: true}, refusal)
+	order(admin.RevokeOrder{}, refusal)
+	if until, revoked := s.o.Store.RevokedUntil(name); !revoked || !until.IsZero() {
+		t.Errorf("it is revoked: %t, until %v", revoked, until)
+	}
+	order(admin.RevokeOrder{UnixUser: "kr-ann", Reason: "again"}, "")
+	order(admin.RevokeOrder{Lift: true}, "")
 }

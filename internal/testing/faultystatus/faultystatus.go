@@ -97,7 +97,7 @@ func All(now time.Time) []Case {
 		{"notice", "failed gossip", "peer b is dead", peer(host{State: admin.PeerDead})},
 		{"notice", "failed gossip", "TCP only", peer(host{State: alive, UDP: admin.UDPBlocked})},
 		{"notice", "warning gossip", "b was removed", peer(host{State: admin.PeerRemoved})},
-		{"warning", "failed gossip", "a was removed", status{Peers: []host{{Name: "a", Self: true, State: admin.PeerRemoved}}}},
+		{"error", "failed gossip", "a was removed", status{Peers: []host{{Name: "a", Self: true, State: admin.PeerRemoved}}}},
 		{"notice", "failed name", "two hosts are named b", peer(host{State: alive, NameConflict: "c:1"})},
 		{"notice", "warning clock", "1m0s ahead", peer(host{State: alive, ClockOffsetSeconds: 60})},
 		{"notice", "warning keys", "new is missing on b", peer(host{State: alive, KeyIDs: []string{"old"}})},

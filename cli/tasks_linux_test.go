@@ -128,7 +128,7 @@ func TestReissueSaysWhatMayStillWork(t *testing.T) {
 	stolen := m.issue("--client=alice")
 	m.expect(0, "is refused", "revoke --reason=ticket-1234 "+stolen)
 	write(t, m.path("certificates/1f.json"), "{")
-	m.expect(0, "Revoked", "users reissue alice"+m.writing("second"))
+	m.expect(1, `(?s)may still work.*1f.json is damaged`, "users reissue alice"+m.writing("second"))
 	m.want("first", 401, 401)
 	m.want("second", 200, 200)
 	wantNone(t, m.expect(1, paused, "certificates"), "revoked until")
@@ -137,7 +137,7 @@ func TestReissueSaysWhatMayStillWork(t *testing.T) {
 	}
 	m.second.expect(0, stolen+` .*until lifted \(of alice\)`, "status")
 	m.stopSecond()
-	m.expect(0, `(?s)no response from .*\n  kuberelay revoke alice --config.*Removed alice`, "users remove alice --revoke")
+	m.expect(1, `(?s)no response from .*\n  kuberelay revoke alice --config.*Removed alice.*1f.json is damaged`, "users remove alice --revoke")
 }
 
 func TestNothingIsRevokedOrSentFromAStoppedOrJoinedHost(t *testing.T) {

@@ -41,6 +41,7 @@ var table = []struct {
 		name: "a foreign host name", refusal: "Host", want: `does not accept the request's host name "localhost:`,
 		before: reload(func(cfg *config.Configuration) { cfg.Listeners[1].Hosts = []string{"kube.example.org"} }),
 	},
+	{name: "a removed host", refusal: "HostRemoved", want: "was removed from the installation", before: canned(answer.HostRemoved())},
 	{name: "no grant", refusal: "Cluster", want: "or the cluster does not exist; check the server's URL", before: dropGrant},
 	{
 		name: "a path without a cluster", refusal: "NoCluster", want: "serves only paths that begin with /clusters/NAME",

@@ -72,6 +72,7 @@ listeners:
 - {name: team, address: "%[3]s", mode: shared, cluster: lab, identify: [bearer], tls: {certFile: %[4]s, keyFile: %[5]s}}
 recording: {directory: %[6]s/sessions}
 admin: {controlSocket: %[6]s/control}
+stateFile: %[6]s/state.json
 %[7]s
 `
 

@@ -76,8 +76,7 @@ setup)
 	usable $second
 	# Only the second host knows Ann's spelling.
 	eventually person ann $second:8443
-	says 'kuberelay revoke data/ann@example.org' kuberelay revoke Ann@example.org
-	fails kuberelay revoke Ann@example.org
+	kuberelay revoke Ann@example.org
 	;;
 left)
 	serves $first

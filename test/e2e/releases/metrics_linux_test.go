@@ -97,7 +97,7 @@ func (h *scrapedHost) series() map[string]string {
 		switch {
 		case strings.HasPrefix(line, "# TYPE "):
 			kind = value
-		case !strings.HasPrefix(name, "kuberelay_"), slices.Contains(unreleased, name):
+		case !strings.HasPrefix(name, "kuberelay_"), slices.Contains(unreleased, name), slices.Contains(unreleased, series):
 		case slices.Contains(specificToProcess, name):
 			all[name] = kind
 		case kind == "gauge":
@@ -109,8 +109,8 @@ func (h *scrapedHost) series() map[string]string {
 	return all
 }
 
-// unreleased are the metrics that are new since the last release, and so are not compared. Add each new one here.
-var unreleased = []string{}
+// unreleased are the metrics or series that are new since the last release, and so are not compared. Add each new one here.
+var unreleased = []string{`kuberelay_denied_total{reason="host_removed"}`}
 
 // specificToProcess are the metrics whose labels or values depend on the build or the time of the start.
 var specificToProcess = []string{

@@ -200,7 +200,7 @@ func shutDownAndBack(t *testing.T, hosts []*host) {
 		h.awaitStatusLine("2/3 API servers ready, 1/2 peers") // one is drained
 	}
 	rest[0].run("kuberelay undrain prod " + server(1) + " && kuberelay drain prod " + server(0))
-	rest[1].run("kuberelay revoke load --lift && kuberelay revoke alice --for=1h")
+	rest[1].run("kuberelay revoke alice --for=1h && kuberelay revoke load --lift") // in this order, because load impersonates alice
 	awaitDecided(t, rest, []string{server(0)}, []string{"alice"})
 
 	third.powerOn()

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
 // A gateway, or another kuberelay, serves the API below a prefix, as in /clusters/prod/api/v1/secrets. Kubernetes
@@ -18,10 +20,7 @@ const maxPrefixes = 16
 func (p *Policy) checkBehindGateway(d Decision) Decision {
 	r := d.request
 	rests := apiPaths(r.Info.Path)
-	if len(rests) == 0 {
-		return d
-	}
-	if p.namesURL(r.Info.Path, d.Verb) && p.namesURL(r.Info.Path, r.serverVerb()) {
+	if len(rests) == 0 || p.rulesNameURL(r) {
 		return d
 	}
 	if len(rests) > maxPrefixes {
@@ -29,7 +28,23 @@ func (p *Policy) checkBehindGateway(d Decision) Decision {
 		d.Rule = -1
 		return d
 	}
-	for _, rest := range rests {
+	for _, info := range r.BehindGateway() {
+		// Only rules count: below a prefix, no body is checked for a dry run, and no list of namespaces is filtered.
+		if behind := p.decideByRules(&Request{Info: info, Upgrade: r.Upgrade}); !behind.Allowed {
+			return behind
+		}
+	}
+	return d
+}
+
+// BehindGateway returns each resource request that a request for a non-resource URL is without a prefix. Their paths
+// are what follows that prefix.
+func (r *Request) BehindGateway() (infos []*request.RequestInfo) {
+	if r.Info.IsResourceRequest {
+		return nil
+	}
+	rests := apiPaths(r.Info.Path)
+	for _, rest := range rests[:min(len(rests), maxPrefixes)] {
 		// The verb of a non-resource request is its method in lower case.
 		info, err := factory.NewRequestInfo(&http.Request{
 			Method: strings.ToUpper(r.Info.Verb), URL: &url.URL{Path: rest, RawQuery: r.query},
@@ -37,15 +52,22 @@ func (p *Policy) checkBehindGateway(d Decision) Decision {
 		if err != nil || !info.IsResourceRequest {
 			continue
 		}
-		// Only rules count: below a prefix, no body is checked for a dry run, and no list of namespaces is filtered.
-		if behind := p.decideByRules(&Request{Info: info, Upgrade: r.Upgrade}); !behind.Allowed {
-			return behind
-		}
+		infos = append(infos, info)
 		if _, tail := cutProxyTail(rest); tail != "" {
 			break // the remaining paths are for the server behind the proxy
 		}
 	}
-	return d
+	return infos
+}
+
+// NamesURL reports whether the policy, and each of [Config.Within], allows a non-resource URL by a pattern other
+// than "*" and "/*". The rules for resources then do not apply to [Request.BehindGateway].
+func (p *Policy) NamesURL(r *Request) bool {
+	return p.rulesNameURL(r) && !slices.ContainsFunc(p.within, func(outer *Policy) bool { return !outer.NamesURL(r) })
+}
+
+func (p *Policy) rulesNameURL(r *Request) bool {
+	return p.namesURL(r.Info.Path, r.Verb()) && p.namesURL(r.Info.Path, r.serverVerb())
 }
 
 // apiPaths returns each rest of a path that follows a prefix, and begins with /api/v1/ or /apis/.

@@ -25,6 +25,18 @@ type Write struct {
 	// Owner says which server stores the resource. It may block, so it is called only if a dry run
 	// depends on it. [Write.Check] requires it.
 	Owner func() Owner
+
+	prefix string // a gateway's part of Path, which Info does not have
+}
+
+// BehindGateway returns the write as the API server sees it, if a gateway removes a prefix from its path. info is
+// one of [policy.Request.BehindGateway].
+func (w Write) BehindGateway(info *request.RequestInfo) Write {
+	// A canonical path has no encoded slash, so it has the same segments before and after decoding.
+	segments := strings.Split(w.Path, "/")
+	w.prefix = strings.Join(segments[:len(segments)-strings.Count(info.Path, "/")], "/")
+	w.Info = info
+	return w
 }
 
 // Owner is the kind of server that stores a resource.

@@ -136,7 +136,7 @@ var bind = &secondaryCheck{
 		namespace := w.Info.Namespace
 		name := binding.RoleRef.Name
 		resource := "clusterroles"
-		path := "/apis/" + rbac + "/v1/"
+		path := w.prefix + "/apis/" + rbac + "/v1/"
 		if binding.RoleRef.Kind == "Role" {
 			resource = "roles"
 			path += "namespaces/" + url.PathEscape(namespace) + "/"

@@ -62,10 +62,23 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 		Policy: c.Grant.Policy, Info: c.Request.Info, Method: s.HTTP.Method, Path: s.EscapedPath, Query: s.HTTP.URL.RawQuery,
 		ContentType: s.HTTP.Header.Get("Content-Type"),
 	}
+	behind := c.Request.BehindGateway()
+	if len(behind) == 0 || c.Grant.Policy.NamesURL(&c.Request) {
+		return s.runCheck(c, w)
+	}
+	for _, info := range behind {
+		if refused := s.runCheck(c, w.BehindGateway(info)); refused != nil {
+			return refused
+		}
+	}
+	return nil
+}
+
+func (s shared) runCheck(c *Caller, w writecheck.Write) *forward.Failure {
 	if !w.Needed() {
 		return nil
 	}
-	w.Owner = func() writecheck.Owner { return s.awaitOwner(w.OnlyAsDryRun()) }
+	w.Owner = func() writecheck.Owner { return s.awaitOwner(w.Info.APIGroup, w.Info.APIVersion, w.OnlyAsDryRun()) }
 	if f := s.readObject("the policy has to check this write"); f != nil {
 		return f
 	}
@@ -118,18 +131,17 @@ func (s shared) readObject(need string) *forward.Failure {
 	}}
 }
 
-// awaitOwner returns which server stores the request's resource. If the group is new, it waits for the
+// awaitOwner returns which server stores the resources of a group version. If the group is new, it waits for the
 // list of APIServices. While that list fails, it waits only if the write is refused without a known owner.
-func (s shared) awaitOwner(mustBeKnown bool) writecheck.Owner {
-	t := &s.Target
+func (s shared) awaitOwner(group, version string, mustBeKnown bool) writecheck.Owner {
 	groups, ok := s.Cluster.Groups.(discoveredGroups)
 	if ok && (mustBeKnown || !groups.APIServicesFailed()) {
-		groups.AwaitOwner(s.HTTP.Context(), t.Group, t.Version)
+		groups.AwaitOwner(s.HTTP.Context(), group, version)
 	}
 	switch {
-	case s.Cluster.Groups.Own(t.Group, t.Version):
+	case s.Cluster.Groups.Own(group, version):
 		return writecheck.KubeAPIServer
-	case s.Cluster.Groups.Aggregated(t.Group, t.Version):
+	case s.Cluster.Groups.Aggregated(group, version):
 		return writecheck.AggregatedServer
 	}
 	return writecheck.UnknownOwner

@@ -34,8 +34,7 @@ func TestADryRunDoesNotWaitForAFailingListOfAPIServices(t *testing.T) {
 		s := shared{&Request{}}
 		s.HTTP = &http.Request{}
 		s.Cluster = &forward.Cluster{Groups: groups}
-		s.Target.Group = "example.org"
-		if owner := s.awaitOwner(c.mustBeKnown); owner != writecheck.UnknownOwner || groups.awaited != c.want {
+		if owner := s.awaitOwner("example.org", "v1", c.mustBeKnown); owner != writecheck.UnknownOwner || groups.awaited != c.want {
 			t.Errorf("%s: owner %d, waited: %t", name, owner, groups.awaited)
 		}
 	}

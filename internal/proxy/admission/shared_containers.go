@@ -5,7 +5,10 @@ import (
 	"net/http"
 	"slices"
 
+	"k8s.io/apiserver/pkg/endpoints/request"
+
 	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
@@ -22,9 +25,9 @@ type newContainers struct {
 // containers must be recorded. kubectl debug creates pods with --copy-to and for nodes. A client can
 // omit the Kubectl-Command header, so every pod counts if the grant records exec sessions.
 func (s shared) startsContainers() bool {
-	info := s.Caller.Request.Info
+	info := podRequest(&s.Caller.Request)
 	switch {
-	case info.APIGroup != "" || info.Resource != "pods" || s.Protocol != "":
+	case info == nil || s.Protocol != "":
 		return false
 	case info.Subresource == "ephemeralcontainers":
 		return info.Verb == "patch" || info.Verb == "update"
@@ -36,9 +39,25 @@ func (s shared) startsContainers() bool {
 	return s.Caller.Grant.Record || s.HTTP.Header.Get("Kubectl-Command") == "kubectl debug"
 }
 
+// podRequest returns the API server's reading of a request for pods, also below a gateway's prefix. It returns nil for
+// other requests.
+func podRequest(r *policy.Request) *request.RequestInfo {
+	if isForPods(r.Info) {
+		return r.Info
+	}
+	for _, info := range r.BehindGateway() {
+		if isForPods(info) {
+			return info
+		}
+	}
+	return nil
+}
+
+func isForPods(info *request.RequestInfo) bool { return info.APIGroup == "" && info.Resource == "pods" }
+
 // appliesPod reports whether a request for a pod is a server-side apply of the pod itself.
 func (s shared) appliesPod() bool {
-	info := s.Caller.Request.Info
+	info := podRequest(&s.Caller.Request)
 	return info.Subresource == "" && writecheck.IsApply(info.Verb, s.HTTP.Header.Get("Content-Type"))
 }
 
@@ -51,7 +70,7 @@ func (s shared) readContainers() *forward.Failure {
 		return f
 	}
 	pod, err := recording.ReadPod(s.HTTP.Header.Get("Content-Type"), s.Body.Payload)
-	info := s.Caller.Request.Info
+	info := podRequest(&s.Caller.Request)
 	containers := pod.Spec.EphemeralContainers
 	if info.Subresource == "" {
 		containers = slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)
@@ -74,7 +93,7 @@ func (s shared) rememberContainers() {
 	if s.appliesPod() && s.Result.Code != http.StatusCreated {
 		return // the apply of an existing pod may omit the commands that run in it
 	}
-	c.Access.Shells.Started(c.Cluster, c.Request.Info.Namespace, n.pod, n.containers)
+	c.Access.Shells.Started(c.Cluster, podRequest(&c.Request).Namespace, n.pod, n.containers)
 }
 
 func (n *newContainers) annotations() []audit.Annotation {

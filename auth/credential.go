@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
 )
 
@@ -97,6 +98,9 @@ func (c *Credential) Lease(ctx context.Context) (*Lease, error) { return c.keepe
 // be read, or its last fetch has failed. It takes no lock, fetches nothing, and
 // returns nil if a fetch is merely due.
 func (c *Credential) Err() error { return c.keeper.currentErr() }
+
+// As returns what [Lease.As] does, without fetching a lease.
+func (c *Credential) As() *header.As { return c.keeper.snapshot.Load().as }
 
 // Err is [Credential.Err] for the kubeconfig's user.
 func (k *Kubeconfig) Err() error { return k.currentErr() }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 )
 
@@ -12,6 +13,7 @@ import (
 type snapshot struct {
 	source       *sourceState // only its Kind may be read
 	lease        *Lease
+	as           *header.As
 	expiry       time.Time
 	fromFile     bool
 	state        fileState
@@ -24,7 +26,7 @@ type snapshot struct {
 func (k *keeper) takeSnapshot() {
 	s := k.loaded.source
 	k.snapshot.Store(&snapshot{
-		source: s, lease: k.lease.Load(), expiry: k.expiry, fromFile: s.Fetch == nil,
+		source: s, lease: k.lease.Load(), as: k.loaded.as, expiry: k.expiry, fromFile: s.Fetch == nil,
 		state: k.state, missingSince: k.missingSince, unusable: s.unusable, fetchErr: s.err,
 	})
 }

@@ -2,20 +2,20 @@ package daemon
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 var impersonationTrialGuard = guard.At("trials of impersonation")
 
 // tryImpersonation tests whether the clusters honour impersonation. It does so at startup, after a reload,
-// and when a credential's file or a kubeconfig's server has changed.
+// when a credential's file or a kubeconfig's server has changed, and again while requests rely on it.
 func (cs *clients) tryImpersonation(ctx context.Context) {
 	var g *generation
 	var users map[credcheck.Use][]*header.As // computed from g
@@ -27,7 +27,14 @@ func (cs *clients) tryImpersonation(ctx context.Context) {
 		}
 		trials := make(map[credcheck.Use]credcheck.Trial, len(users))
 		for use, whom := range users {
-			if c := g.credentials[use.Credential]; c != nil && !c.config.Caller && len(whom) > 0 {
+			c := g.credentials[use.Credential]
+			if c == nil || c.config.Caller {
+				continue
+			}
+			if as := c.live.As(); as != nil { // from the credential's kubeconfig
+				whom = append(slices.Clip(whom), as)
+			}
+			if len(whom) > 0 {
 				trials[use] = newTrial(ctx, g, use, whom)
 			}
 		}
@@ -56,10 +63,7 @@ func newTrial(ctx context.Context, g *generation, use credcheck.Use, users []*he
 	if _, fromFile := credential.Expiry(); fromFile { // a plugin is not run just to look for a change
 		lease, _ = credential.Lease(ctx) // Try will report the same error
 	}
-	return credcheck.Trial{Version: [3]any{g, lease, origin}, Try: func(ctx context.Context) error {
-		return whoami.Post(func(as *header.As, path string, body []byte) (int, []byte, error) {
-			got, err := forward.PostAs(ctx, route, credential, as, path+"?timeout=5s", body)
-			return got.Status, got.Body, err
-		}).Try(users)
+	return credcheck.Trial{Version: [3]any{g, lease, origin}, Try: func(ctx context.Context, upstream string) error {
+		return credcheck.TryImpersonation(ctx, route, upstream, credential, users)
 	}}
 }

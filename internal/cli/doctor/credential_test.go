@@ -343,6 +343,17 @@ func TestImpersonationIsTriedAlthoughReviewsAllowIt(t *testing.T) {
 	}
 }
 
+func TestImpersonationInACredentialsKubeconfigIsTried(t *testing.T) {
+	s, f := brokered(t, &reviews{})
+	s.Handle(whoamiPath, fakeapi.Text(201, `{"status":{"userInfo":{"username":"machine"}}}`))
+	write(t, f.path("viewer"), `{"current-context": "c", "contexts": [{"name": "c", "context": {"user": "u"}}],
+		"users": [{"name": "u", "user": {"token": "`+canary+`", "as": "viewer"}}]}`)
+	found := f.examine("tokenFile: DIR/token", "kubeconfig: {path: DIR/viewer}", ", impersonate: {user: alice, groups: [dev]}", "")
+	if got := first(t, found, "impersonation"); got.Verdict != Failed || !strings.Contains(got.Text, `"viewer" arrives as "machine"`) {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestACredentialThatIsTakenForAnonymousFails(t *testing.T) {
 	s, f := brokered(t, &reviews{})
 	s.Handle(whoamiPath, fakeapi.WhoAmI("system:anonymous"))

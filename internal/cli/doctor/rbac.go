@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
@@ -74,14 +75,17 @@ func (r reviewer) isRefusedByGateway(ctx context.Context) bool {
 	return err == nil && whoami.IsGatewayRefusal(a.code, a.body)
 }
 
-// checkOwnImpersonation tries the field "as" of the credential's kubeconfig. A failure is only a warning, because
+// checkOwnImpersonation tries the field "as" of the credential's kubeconfig. A refusal is only a warning, because
 // requests carry that user only if their grant impersonates no other.
 func (r reviewer) checkOwnImpersonation(ctx context.Context, f *findings) {
 	as := r.lease.As()
 	if as == nil {
 		return
 	}
-	if _, err := r.poster(ctx, r.lease).User(as); errors.Is(err, whoami.ErrForbidden) {
+	switch err := r.poster(ctx, r.lease).Try([]*header.As{as}); {
+	case errors.Is(err, whoami.ErrIgnored):
+		f.fail("impersonation", whoami.Remedy, "on cluster %s, %v", r.config.Name, err)
+	case errors.Is(err, whoami.ErrForbidden):
 		f.warn("impersonation", `allow it, or remove "as" from the kubeconfig`,
 			"cluster %s does not let it impersonate %q, whom its kubeconfig names", r.config.Name, as.User())
 	}

@@ -4,6 +4,8 @@
 // When a cluster refuses a client's request, the credential is only marked as suspect. The host then
 // checks it with a separate request. The check is repeated until the cluster accepts the credential again,
 // because proxies send no requests to a host that reports a refusal.
+//
+// It also checks that impersonation with a credential has an effect, which a gateway can prevent.
 package credcheck
 
 import (
@@ -44,18 +46,22 @@ type Monitor struct {
 	refused atomic.Pointer[[]Use] // sorted; stored under mu
 	mu      sync.Mutex
 
-	ignored sync.Map // the keys are the Uses whose impersonation has no effect
+	impersonations sync.Map // by Use: an *impersonation
+	everIgnored    sync.Map // those of impersonations that [Monitor.Describe] has to look at
 }
 
 // Watched is a credential that reports refusals to a [Monitor]. It can be compared with ==.
 type Watched struct {
 	*auth.Credential
-	monitor *Monitor
-	use     Use
+	monitor       *Monitor
+	use           Use
+	impersonation *impersonation
 }
 
 // Watch wraps a credential for use in client requests, so that a refusal triggers a check.
-func (m *Monitor) Watch(use Use, c *auth.Credential) Watched { return Watched{c, m, use} }
+func (m *Monitor) Watch(use Use, c *auth.Credential) Watched {
+	return Watched{c, m, use, m.impersonationOf(use)}
+}
 
 // Refused calls [auth.Credential.Refused], and makes the monitor check the credential.
 func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error) {
@@ -111,8 +117,8 @@ func explain(why cause.Cause) string {
 
 // Describe adds to the status of a credential which clusters refuse it.
 func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
-	for key := range m.ignored.Range {
-		if use := key.(Use); use.Credential == s.Name {
+	for key, i := range m.everIgnored.Range {
+		if use := key.(Use); use.Credential == s.Name && i.(*impersonation).ignored.Load() != nil {
 			s.Cause = string(cause.ImpersonationIgnored)
 			s.Error = "cluster " + use.Cluster + " ignores impersonation"
 		}

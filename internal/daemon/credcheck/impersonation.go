@@ -1,123 +1,168 @@
 package credcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"sync"
+	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
-
-	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
-	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// maxPause is the longest time between two attempts of a [Trial].
-const maxPause = 30 * time.Second
+// firstWait is how long requests wait for the first result, once a server is READY. After that they are served
+// without one, because a cluster does not have to say who calls.
+const firstWait = 2 * time.Second
 
-// Trial finds out whether impersonation with a credential has an effect at a cluster.
-type Trial struct {
-	// Version is compared with ==. When it changes, impersonation is tried again.
-	Version any
-	// Try returns the result of [whoami.Post.Try].
-	Try func(context.Context) error
+// impersonation is what is known about the effect of impersonation for one [Use]. It outlives reloads.
+type impersonation struct {
+	monitor *Monitor
+	use     Use
+
+	ignored  atomic.Pointer[ignoredAt] // nil unless the latest result was [whoami.ErrIgnored]
+	waitOver atomic.Bool               // requests no longer wait for a result
+	used     atomic.Bool               // a request has relied on impersonation since the last attempt began
+	upstream atomic.Pointer[string]    // where the latest such request went
+	turn     chan struct{}             // holds a value while a waiting request makes an attempt
 }
 
-// ImpersonationIgnored reports whether the cluster is known to ignore the impersonation headers, and to run
-// such requests as the credential's own user.
-func (w Watched) ImpersonationIgnored() bool {
-	_, ignored := w.monitor.ignored.Load(w.use)
-	return ignored
+// ignoredAt is the result of an attempt that has found impersonation ignored.
+type ignoredAt struct {
+	upstream string // may be empty
+	err      error
 }
 
-var trialGuard = guard.At("trial of impersonation")
+func (m *Monitor) impersonationOf(use Use) *impersonation {
+	i, _ := m.impersonations.LoadOrStore(use, &impersonation{monitor: m, use: use, turn: make(chan struct{}, 1)})
+	return i.(*impersonation)
+}
 
-// RunTrials polls wanted until ctx ends, and starts each trial that is new or whose Version has changed. It
-// does not use o.Check.
-func (m *Monitor) RunTrials(ctx context.Context, o Options, wanted func(context.Context) map[Use]Trial) {
-	type run struct {
-		version any
-		stop    func() // waits, so that an old result cannot replace a newer one
+// ImpersonationIgnored reports whether a request as a user would run as the credential's own user instead. If as is
+// nil, the request impersonates whom the credential's kubeconfig names, if anybody.
+func (w Watched) ImpersonationIgnored(as *header.As) bool {
+	return w.impersonation.ignored.Load() != nil && (as != nil || w.As() != nil)
+}
+
+// CheckImpersonation is called before a request is sent to an upstream, which is "" if none is chosen yet. It returns
+// [whoami.ErrIgnored] if [Watched.ImpersonationIgnored] is true. The first requests wait for a result: see
+// [impersonation.await].
+func (w Watched) CheckImpersonation(ctx context.Context, on *forward.Cluster, upstream string, as *header.As) error {
+	if as = cmp.Or(as, w.As()); as == nil {
+		return nil
 	}
-	runs := map[Use]run{}
-	defer func() {
-		for _, r := range runs {
-			r.stop()
+	i := w.impersonation
+	i.noteUse(upstream)
+	if !i.waitOver.Load() {
+		if _, err := w.Lease(ctx); err != nil { // a slow plugin must not use up the wait
+			return err
 		}
-	}()
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
+		try := func(ctx context.Context, upstream string) error {
+			return TryImpersonation(ctx, on, upstream, w.Credential, []*header.As{as})
+		}
+		if err := i.await(ctx, try, func() bool { return len(on.ReadyServers()) > 0 }); err != nil {
+			return err
+		}
+	}
+	if i.ignored.Load() != nil {
+		return whoami.ErrIgnored
+	}
+	return nil
+}
+
+// noteUse runs for each request, so it writes only what has changed.
+func (i *impersonation) noteUse(upstream string) {
+	if !i.used.Load() {
+		i.used.Store(true)
+	}
+	if last := i.upstream.Load(); upstream != "" && (last == nil || *last != upstream) {
+		i.upstream.Store(new(upstream))
+	}
+}
+
+// nextUpstream returns where the next attempt should go, or "". Only one of a cluster's addresses may be a gateway.
+func (i *impersonation) nextUpstream() string {
+	if ignored := i.ignored.Load(); ignored != nil && ignored.upstream != "" {
+		return ignored.upstream
+	}
+	if last := i.upstream.Load(); last != nil {
+		return *last
+	}
+	return ""
+}
+
+// await ends the wait for the first result, for this and all later requests. The waiting requests make the attempts
+// themselves, one at a time, because the one in the background may be in its backoff, or hang since an outage.
+//
+// While no server is READY, an attempt that fails or hangs does not end the wait. await then returns its error, which
+// the request would have got too. Otherwise the requests that keep coming during an outage would pass unchecked at
+// its end.
+func (i *impersonation) await(ctx context.Context, try Try, ready func() bool) error {
 	for {
-		trials := wanted(ctx)
-		for use, r := range runs {
-			trial, kept := trials[use]
-			if !kept || trial.Version != r.version {
-				r.stop()
-				delete(runs, use)
-			}
-			if !kept {
-				m.ignored.Delete(use)
-			}
-		}
-		for use, trial := range trials {
-			if _, begun := runs[use]; !begun {
-				runs[use] = run{trial.Version, m.begin(ctx, o, use, trial)}
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
+		wasReady := ready()
+		err := i.takeTurn(ctx, try)
+		switch {
+		case i.waitOver.Load():
+			return nil
+		case ctx.Err() != nil, !ready():
+			return err
+		case wasReady:
+			i.waitOver.Store(true)
+			return nil
 		}
 	}
 }
 
-// begin repeats a trial in the background until the cluster is found to honour impersonation.
-func (m *Monitor) begin(ctx context.Context, o Options, use Use, trial Trial) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	trialGuard.GoIn(&running, func() {
-		for pause := interval / 4; !m.try(ctx, o, use, trial); pause = backoff.Next(pause, interval/4, maxPause) {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(pause):
-			}
-		}
-	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
-}
-
-// try makes one attempt. If it is inconclusive, the earlier result stays.
-func (m *Monitor) try(ctx context.Context, o Options, use Use, trial Trial) (seen bool) {
-	ctx, cancel := context.WithTimeout(ctx, maxPause)
+// takeTurn makes an attempt within [firstWait], unless another request's has ended the wait.
+func (i *impersonation) takeTurn(ctx context.Context, try Try) error {
+	ctx, cancel := context.WithTimeout(ctx, firstWait)
 	defer cancel()
-	log := o.Log.With(zap.String("credential", use.Credential), zap.String("cluster", use.Cluster))
-	event := func(text string) {
-		o.Event(admin.Event{
-			Kind: admin.EventCredential, Cluster: use.Cluster,
-			Text: "impersonation with credential " + use.Credential + text,
-		})
+	select {
+	case i.turn <- struct{}{}:
+		defer func() { <-i.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	switch err := trial.Try(ctx); {
+	if i.waitOver.Load() {
+		return nil
+	}
+	upstream := i.nextUpstream()
+	err := try(ctx, upstream)
+	if errors.Is(err, whoami.ErrIgnored) || !i.waitOver.Load() { // only the background tries all users, and lifts a refusal
+		i.record(upstream, err)
+	}
+	return err
+}
+
+// record stores the result of an attempt, and reports whether it shows that impersonation has an effect. After an
+// inconclusive attempt, the earlier result stays.
+func (i *impersonation) record(upstream string, err error) (honored bool) {
+	switch {
 	case err == nil, errors.Is(err, whoami.ErrForbidden): // a refusal also shows that the headers arrived
-		if _, was := m.ignored.LoadAndDelete(use); was {
-			log.Info("the cluster no longer ignores impersonation")
-			event(" is no longer ignored")
-		}
-		return true
+		i.ignored.Store(nil)
+		honored = true
 	case errors.Is(err, whoami.ErrIgnored):
-		if _, was := m.ignored.LoadOrStore(use, nil); !was {
-			log.Error("requests that rely on impersonation are refused: "+whoami.Remedy, zap.Error(err))
-			event(" is ignored")
-		}
+		i.monitor.everIgnored.Store(i.use, i)
+		i.ignored.Store(&ignoredAt{upstream, err})
+	case errors.Is(err, whoami.ErrServerError):
+		return false
+	case errors.Is(err, whoami.ErrUnknown), errors.Is(err, whoami.ErrRefused): // waiting longer would not help
 	default:
-		log.Debug("cannot try impersonation yet", zap.Error(err))
+		return false
 	}
-	return false
+	i.waitOver.Store(true)
+	return honored
+}
+
+// Try makes one attempt, preferably at an upstream, and returns the result of [TryImpersonation].
+type Try func(ctx context.Context, upstream string) error
+
+// TryImpersonation runs [whoami.Post.Try] with a credential, preferably at an upstream.
+func TryImpersonation(ctx context.Context, on *forward.Cluster, upstream string, with *auth.Credential, users []*header.As) error {
+	return whoami.Post(func(as *header.As, path string, body []byte) (int, []byte, error) {
+		got, err := forward.PostAs(ctx, on, upstream, with, as, path+"?timeout=5s", body)
+		return got.Status, got.Body, err
+	}).Try(users)
 }

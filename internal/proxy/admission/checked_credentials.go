@@ -1,12 +1,21 @@
 package admission
 
-import "github.com/kuberelay/kuberelay/internal/proxy/forward"
+import (
+	"context"
+
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+)
 
 // CheckedCredentials are credentials that the host checks against their cluster.
 type CheckedCredentials interface {
 	forward.Credentials
-	// ImpersonationIgnored reports whether the cluster is known to ignore impersonation headers.
-	ImpersonationIgnored() bool
+	// ImpersonationIgnored reports whether a request as a user, or as the credential if that is nil, relies on
+	// impersonation headers that the cluster is known to ignore.
+	ImpersonationIgnored(as *header.As) bool
+	// CheckImpersonation is called before such a request is sent to an upstream, which may be "". It returns
+	// whoami.ErrIgnored, or the check's error if it has never had a result, and no server is READY.
+	CheckImpersonation(ctx context.Context, on *forward.Cluster, upstream string, as *header.As) error
 	// IsRefused reports whether the cluster is known to refuse the credential.
 	IsRefused(impersonates bool) bool
 	// Doubt requests a check.

@@ -1,11 +1,16 @@
 package admission
 
 import (
+	"context"
+	"errors"
 	"net/http"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
 // IgnoredImpersonation is the response when the cluster ignores impersonation headers. It is a 503
@@ -15,8 +20,36 @@ var IgnoredImpersonation = answer.Status{
 	Message: "the cluster ignores impersonation, so the request would not be made as your user; ask an administrator to run kuberelay doctor",
 }
 
-// impersonationIgnored reports whether the cluster is known to ignore impersonation headers, and to run
-// such requests as the user of the grant's credential.
-func (g *Grant) impersonationIgnored() bool {
-	return g.checked() != nil && g.checked().ImpersonationIgnored()
+func ignoredImpersonation(cause error) *forward.Failure {
+	return &forward.Failure{Answer: IgnoredImpersonation, Cause: cause}
+}
+
+// impersonationFailure returns the failure for an error of [Caller.checkImpersonation] after which no other upstream is
+// tried. It returns nil for other errors. uncertain is true if an earlier attempt may have been processed.
+func impersonationFailure(err error, uncertain bool) *forward.Failure {
+	switch ignored := errors.Is(err, whoami.ErrIgnored); {
+	case !ignored && !errors.Is(err, whoami.ErrServerError):
+		return nil
+	case uncertain:
+		return &forward.Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+	case ignored:
+		return ignoredImpersonation(err)
+	}
+	return &forward.Failure{Answer: answer.NoUpstream("none is ready, and " + err.Error()), Cause: err}
+}
+
+// impersonationIgnored reports whether the cluster is known to ignore impersonation headers, so that a request as the
+// given user would run as the user of the grant's credential. as is nil if the grant impersonates nobody.
+func (g *Grant) impersonationIgnored(as *header.As) bool {
+	return g.checked() != nil && g.checked().ImpersonationIgnored(as)
+}
+
+// checkImpersonation calls [CheckedCredentials.CheckImpersonation], unless the request has the client's own
+// credential, which gives it nobody else's access.
+func (c *Caller) checkImpersonation(ctx context.Context, on *forward.Cluster, upstream string) error {
+	checked := c.Grant.checked()
+	if checked == nil || c.Grant.Caller {
+		return nil
+	}
+	return checked.CheckImpersonation(ctx, on, upstream, c.As)
 }

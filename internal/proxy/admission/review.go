@@ -2,13 +2,13 @@ package admission
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -99,8 +99,8 @@ func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 	if err != nil {
 		return nil, &forward.Failure{Answer: answer.Impersonation(err, to.Policy.Flags()), Cause: err, Refused: forward.RefusedPolicy}
 	}
-	if as != nil && to.impersonationIgnored() {
-		return nil, &forward.Failure{Answer: IgnoredImpersonation, Cause: errors.New(IgnoredImpersonation.Message)}
+	if to.impersonationIgnored(as) {
+		return nil, ignoredImpersonation(whoami.ErrIgnored)
 	}
 	caller := *s.Caller
 	caller.Grant = to.Grant
@@ -135,6 +135,9 @@ func (s shared) ask(as *Caller) writecheck.Ask {
 	return func(method, target string, body []byte) (int, []byte, error) {
 		ctx, cancel := context.WithTimeout(s.HTTP.Context(), askTimeout)
 		defer cancel()
+		if err := as.checkImpersonation(ctx, s.Cluster, ""); err != nil {
+			return 0, nil, err
+		}
 		got, err := forward.Call{
 			Method: method, Path: target, Body: body, Key: s.Account.Key, Claim: s.Account.Claim,
 			Header: func(h http.Header, with *auth.Lease, scheme string) {

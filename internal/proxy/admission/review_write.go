@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -90,6 +91,8 @@ func (s shared) runCheck(c *Caller, w writecheck.Write) *forward.Failure {
 		return nil
 	case ended != nil:
 		return forward.FailureEnded(ended)
+	case errors.Is(err, whoami.ErrIgnored):
+		return ignoredImpersonation(err)
 	case !refused:
 		return &forward.Failure{
 			Answer: answer.NoUpstream("the policy needs a dry run of the request, which has failed" + answer.LookUp(s.auditedID())),

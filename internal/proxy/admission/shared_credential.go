@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -32,7 +33,18 @@ func (c *Caller) credentials() forward.Credentials {
 
 // LeaseAt returns the current lease, which may be newer than the request's if the request was held.
 func (s shared) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease, error) {
-	return leaseAt(ctx, u, s.Credentials(), s.Caller.Grant.KubeconfigUser)
+	lease, err := leaseAt(ctx, u, s.Credentials(), s.Caller.Grant.KubeconfigUser)
+	if err != nil {
+		return nil, err
+	}
+	switch err := s.Caller.checkImpersonation(ctx, s.Cluster, u.ID); {
+	case err == nil:
+		return lease, nil
+	case errors.Is(err, whoami.ErrIgnored), errors.Is(err, whoami.ErrServerError), ctx.Err() != nil:
+		return nil, err
+	default:
+		return nil, forward.TryAnotherError{Err: err}
+	}
 }
 
 // leaseAt returns the current lease of a credential, if the upstream may get it.
@@ -89,6 +101,9 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	}
 	if ended := flight.Ended(s.HTTP.Context()); ended != nil {
 		return forward.FailureEnded(ended)
+	}
+	if f := impersonationFailure(err, uncertain); f != nil {
+		return f
 	}
 	s.logUnavailable(err)
 	reason := string(unavailable.ReasonOf(err))

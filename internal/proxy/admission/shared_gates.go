@@ -181,7 +181,7 @@ func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, esca
 		in.deny(admin.DeniedForbidden, answer.Policy(decision.Reason(), &request, client.requestHint(in.cluster, &request)))
 		return nil
 	}
-	if as != nil && grant.impersonationIgnored() {
+	if grant.impersonationIgnored(as) {
 		in.deny(admin.DeniedImpersonation, IgnoredImpersonation)
 		return nil
 	}

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
@@ -44,6 +46,7 @@ type Call struct {
 	accept     string
 	own        bool     // the call has the cluster's own credential and connections
 	refusing   []string // see [Cluster.serversRefusing]
+	preferred  string   // the upstream to try first; may be empty
 }
 
 // Get fetches a path with the cluster's own credential, from any upstream that responds. kuberelay
@@ -83,17 +86,21 @@ func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body 
 	return Call{Method: http.MethodPost, Path: path, Body: body, accept: "application/json"}.Send(ctx, c, with)
 }
 
-// PostAs is [Cluster.Post] in the background, with the impersonation headers of a client's request.
+// PostAs is [Cluster.Post] in the background, with the impersonation headers of a client's request. If as is nil, it
+// impersonates nobody, whatever the credential's kubeconfig says. It goes to the upstream at, if that can be used.
 func PostAs(
-	ctx context.Context, c *Cluster, with Credentials, as *header.As, path string, body []byte,
+	ctx context.Context, c *Cluster, at string, with Credentials, as *header.As, path string, body []byte,
 ) (source.Answer, error) {
 	return Call{
-		Method: http.MethodPost, Path: path, Body: body, background: true, fresh: true,
+		Method: http.MethodPost, Path: path, Body: body, background: true, fresh: true, preferred: at,
 		Header: func(h http.Header, l *auth.Lease, scheme string) {
 			in := http.Header{"Accept": {"application/json"}, "Content-Type": {"application/json"}}
 			header.RebuildShared(h, in, l.Header(), header.SharedOptions{
 				As: as, DefaultUserAgent: c.UserAgent, SchemeHTTP: scheme == "http",
 			})
+			if as == nil {
+				maps.DeleteFunc(h, func(name string, _ []string) bool { return strings.HasPrefix(name, "Impersonate-") })
+			}
 			h.Set("Connection", "close") // do not add this connection to the clients' pool
 		},
 	}.Send(ctx, c, with)
@@ -180,6 +187,11 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 }
 
 func (c *Cluster) pickForCall(q Call, tried []string) (next choice) {
+	if q.preferred != "" && len(tried) == 0 {
+		if next.Attempt, next.ok = c.Pool.PickMember(q.preferred, q.balancerRequest(nil)); next.ok {
+			return next
+		}
+	}
 	if next.Attempt, next.ok = c.Pool.Pick(q.balancerRequest(tried)); !next.ok {
 		next.Attempt, next.ok = c.LastTry(q.balancerRequest(tried))
 	} else if slices.Contains(q.refusing, next.ID()) {

@@ -57,12 +57,12 @@ clients:
 func TestWarningsAboutIssuers(t *testing.T) {
 	const match = `  - oidc: {issuer: "https://token.actions.githubusercontent.com", audience: k, claim: %s, value: %s}` + "\n"
 	c, err := withIssuers("\nissuers: [{name: corp, url: \"https://login.example.org\", audience: k}]\nclients:\n- name: ci\n  match:\n" +
-		fmt.Sprintf(match, "repository", "example/shop") + strings.Repeat(fmt.Sprintf(match, "ref", "refs/heads/main"), 12))
+		fmt.Sprintf(match, "repository", "example/shop") + strings.Repeat(fmt.Sprintf(match, "repository", "example/*"), 12))
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Join(c.Warnings(time.Now()), "\n")
-	for _, want := range []string{`client "ci", match[1]: admits strangers`, "2 more warnings about oidc matches", `issuer "corp" is not used`} {
+	for _, want := range []string{`client "ci", match[1]: the * in`, "2 more warnings about oidc matches", `issuer "corp" is not used`} {
 		if !strings.Contains(got, want) || strings.Contains(got, "match[0]") {
 			t.Errorf("warnings:\n%s\nwant %s", got, want)
 		}

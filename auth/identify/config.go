@@ -124,6 +124,10 @@ type OIDCMatch struct {
 	// List allows the claims to be lists of strings. A claim whose name ends in groups, roles or
 	// memberOf can always be a list. The claims sub and email never can.
 	List bool `yaml:"list"`
+
+	// Refused makes the match admit nobody, and keeps its tokens from the clients that it takes
+	// precedence over. It is set if the file has an empty value that would widen the match.
+	Refused bool `yaml:"-" json:"-"`
 }
 
 // ClaimValues are values by the names of claims. [OIDCMatch] has pointers to them, so that

@@ -79,7 +79,11 @@ func (t *idToken) resolveSubject(d *Directory, now time.Time, purpose string) (s
 		return subject{}, refusal
 	case client == "":
 		return subject{}, known.unmatched(t)
-	case d.people[client] == nil:
+	}
+	if refusal := found.checkSafe(client); refusal != nil {
+		return subject{}, refusal
+	}
+	if d.people[client] == nil {
 		return subject{client: client}, nil
 	}
 	name, refusal := t.name(d.people[client], found.manageEmail())

@@ -137,6 +137,7 @@ func (b *builder) oidc(at owner, client string, m *OIDCMatch) {
 		return
 	}
 	b.claim(at, r.conditions[0].field, claimKey{issuer, r.settings.Audience, allOf(r.conditions)}, true)
+	r.refused = m.Refused || r.checkOwner() != nil
 	known.add(r)
 }
 

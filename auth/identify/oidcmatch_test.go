@@ -110,7 +110,6 @@ func TestClaimsThatPeopleChooseMustBeManaged(t *testing.T) {
 
 func TestObjectionsToMatchesOfOneClaimAreWarnings(t *testing.T) {
 	for want, m := range map[string]OIDCMatch{
-		"admits strangers":   {Issuer: github, Claim: "ref", Value: "refs/heads/main"},
 		"is taken literally": {Issuer: github, Value: "repo:example/shop:*"},
 		"can often choose":   {Issuer: own, Claim: "name", Value: "Ann"},
 		"[]":                 {Issuer: github, Value: "repo:example/shop:ref:refs/heads/main"},

@@ -43,6 +43,7 @@ type rule struct {
 	settings   IssuerConfig
 	conditions []condition // all must hold
 	lists      bool        // whether their claims may be lists
+	refused    bool        // see [matches.checkSafe]
 }
 
 // covers reports whether every token that meets the other rule's conditions meets r's.

@@ -59,29 +59,31 @@ func (r *rule) userEditable(claim string) bool {
 }
 
 // objection is a reason why a valid match probably does not admit the callers that its author
-// intended. field names the configuration field that causes it.
-type objection struct{ field, text string }
+// intended.
+type objection struct {
+	field   string // the configuration field that causes it
+	text    string
+	refuses bool // the match admits nobody, even if [NewDirectory] accepts it
+}
 
-// strict reports whether objections are errors. For a match with only a URL, a claim and a
-// value they are warnings, so that a configuration of an earlier release still loads.
+// strict reports whether [NewDirectory] fails for objections. It accepts a match with only a URL, a claim
+// and a value, so that a configuration of an earlier release still loads.
 func (m *OIDCMatch) strict() bool { return m.named() || m.Claims != nil || m.Patterns != nil }
 
 // objections returns the objections to the rule. people is the People setting of the rule's
 // client, and may be nil.
 func (r *rule) objections(people *People) (all []objection) {
 	object := func(field, format string, args ...any) {
-		all = append(all, objection{field, fmt.Sprintf(format, args...)})
+		all = append(all, objection{field: field, text: fmt.Sprintf(format, args...)})
 	}
 	for _, c := range r.conditions {
 		if !c.pattern && strings.Contains(c.value, "*") {
 			object(c.field, "the * in %.80q is taken literally: for any characters, write patterns: {%s: %.80[1]q}", c.value, c.claim)
 		}
 	}
-	public, isPublic := publicIssuers[r.settings.URL]
-	switch {
-	case isPublic && !slices.ContainsFunc(r.conditions, public.restrictsOwner):
-		object("oidc", "admits strangers: anyone can get a token of %s, and %s does not say whose it is: add %s to this match's claims, which must all hold; of several matches, one is enough",
-			r.settings.URL, allOf(r.conditions), public.advice)
+	switch err := r.checkOwner(); {
+	case err != nil:
+		all = append(all, objection{field: "oidc", text: err.Error(), refuses: true})
 	case people != nil && r.userEditable(people.claim()):
 		object("oidc", "people.claim is %s, which people can often choose themselves, and so take another's name and permissions: use sub or email %s",
 			people.Claim, adviseManagedClaims)
@@ -92,13 +94,44 @@ func (r *rule) objections(people *People) (all []objection) {
 	return all
 }
 
+// CheckOwner returns an error if the match admits strangers, because its issuer gives anyone a token, and
+// no condition says whose it is. A [Directory] refuses the tokens that need such a match. issuers are the
+// issuers that the match may name.
+func (m *OIDCMatch) CheckOwner(issuers []IssuerConfig) error {
+	r := rule{settings: m.Settings(issuers), conditions: m.conditions()}
+	return r.checkOwner()
+}
+
+func (r *rule) checkOwner() error {
+	public, isPublic := publicIssuers[r.settings.URL]
+	if !isPublic || slices.ContainsFunc(r.conditions, public.restrictsOwner) {
+		return nil
+	}
+	return fmt.Errorf("admits strangers: anyone can get a token of %s, and %s does not say whose it is: "+
+		"add %s to this match's claims, which must all hold; of several matches, one is enough",
+		r.settings.URL, allOf(r.conditions), public.advice)
+}
+
+// checkSafe refuses a token if only refused matches admit it to its client. Those matches take part in the
+// choice of the client like any other. Without them, their callers would get another client, which may be wider.
+func (all matches) checkSafe(client string) *Refusal {
+	admits := func(m match) bool { return m.client == client && m.doubt == nil && !m.refused }
+	if slices.ContainsFunc(all, admits) {
+		return nil
+	}
+	refusal := refuse(ReasonUnknownClient, "the match for the ID token's claims is unsafe, and admits nobody; "+
+		"ask an administrator to correct what kuberelay check reports")
+	refusal.Err = fmt.Errorf("only an unsafe match of client %q fits the ID token: correct what kuberelay check reports", client)
+	return refusal
+}
+
 func (p publicIssuer) restrictsOwner(c condition) bool {
 	return p.ownerClaims[c.claim] != nil && p.ownerClaims[c.claim].MatchString(c.value)
 }
 
 // Warnings returns a sentence for each objection to the client's matches that [NewDirectory]
-// tolerates. A match gets a warning if it admits strangers at a public issuer, has a * that is
-// taken literally, or relies on a claim that people can choose.
+// tolerates. A match gets a warning if it has a * that is taken literally, or relies on a claim that
+// people can choose. For a match that admits strangers, see [OIDCMatch.CheckOwner].
 func (c *Client) Warnings() (all []string) {
 	for n := range c.Match {
 		m := c.Match[n].OIDC
@@ -107,7 +140,9 @@ func (c *Client) Warnings() (all []string) {
 		}
 		r := rule{settings: m.Settings(nil), conditions: m.conditions()}
 		for _, o := range r.objections(c.People) {
-			all = append(all, fmt.Sprintf("client %q, match[%d]: %s", c.Name, n, o.text))
+			if !o.refuses {
+				all = append(all, fmt.Sprintf("client %q, match[%d]: %s", c.Name, n, o.text))
+			}
 		}
 	}
 	return all

@@ -88,6 +88,10 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource st
 		return &usageError{cmd, err} // exit code 2, because 1 means "no"
 	}
 	grant := grants[0]
+	if grant.Refused && grant.OnRequest == nil {
+		fmt.Fprintf(s.out, "no - the grant for cluster %s is refused: correct what kuberelay check reports\n", grant.Cluster)
+		return errNo
+	}
 	i, d, err := decide(cfg, grant, request)
 	if err != nil {
 		return err
@@ -102,7 +106,7 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource st
 		fmt.Fprintln(s.out, "no - the client has nothing on the cluster without a request")
 	}
 	for _, grant := range grants {
-		if _, d, err := decide(cfg, grant, request); err == nil && d.Allowed {
+		if _, d, err := decide(cfg, grant, request); err == nil && d.Allowed && !grant.Refused {
 			fmt.Fprintf(s.out, "The client can request it for a time: kuberelay request %s\n%s\n",
 				grant.Policy, rbacReminder(grant, d, client))
 			return errNo

@@ -69,7 +69,7 @@ COMMAND --against-running`,
 			} else if err = needsSudo(c.config); err == nil {
 				err = daemonuser.Of(c.config).Do(func() error { return check(s, c.config, false) })
 			}
-			mayReload := err == nil || errors.Is(err, errMayReload)
+			mayReload := err == nil || errors.Is(err, errMayReload) || errors.Is(err, errUnsafe)
 			if !against || !mayReload {
 				return err
 			}
@@ -113,7 +113,14 @@ func check(s streams, file string, fileOnly bool) error {
 		for _, problem := range found {
 			fmt.Fprintln(s.out, problem)
 		}
-		return summarizeProblems(file, found)
+		summary := summarizeProblems(file, found)
+		if errors.Is(summary, errMayReload) { // such problems can last, and must not hide what a reload would refuse
+			cfg, _ = config.LoadForReload(file)
+		}
+		if cfg == nil {
+			return summary
+		}
+		return errors.Join(summary, reportUnsafe(s, file, cfg))
 	}
 	if err != nil {
 		return err
@@ -124,6 +131,9 @@ func check(s streams, file string, fileOnly bool) error {
 			cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg), serviceunit.Warnings(cfg, file))
 	}
 	printWarnings(s, warnings)
+	if err := reportUnsafe(s, file, cfg); err != nil {
+		return err
+	}
 	var but string
 	if len(warnings) > 0 {
 		but = ", but with " + message.Count(len(warnings), "warning")
@@ -149,6 +159,20 @@ func recordWarnings(file string) (warnings []string) {
 
 // errMayReload marks a failed check of a configuration that a reload may still accept.
 var errMayReload = errors.New("a reload is refused if one of their entries is new or changed")
+
+// errUnsafe marks a failed check of a configuration that has [config.Configuration.UnsafeSettings].
+var errUnsafe = errors.New("kuberelay would load the file, but report an error, and refuse the matches and grants that are affected")
+
+// reportUnsafe prints the unsafe settings of a configuration as problems. It returns nil if there are none.
+func reportUnsafe(s streams, file string, cfg *config.Configuration) error {
+	if len(cfg.UnsafeSettings) == 0 {
+		return nil
+	}
+	for _, problem := range cfg.UnsafeSettings {
+		fmt.Fprintln(s.out, problem)
+	}
+	return fmt.Errorf("%s in %s: %w", message.Count(len(cfg.UnsafeSettings), "unsafe setting"), file, errUnsafe)
+}
 
 // summarizeProblems counts the problems. If all are with files that a running daemon can do without, it also says
 // what they block.

@@ -129,6 +129,9 @@ func (f *rbacFlags) manifests(
 	if err != nil {
 		return nil, err
 	}
+	if refused := rbac.RefusedGrants(cfg, cluster.Name); refused != "" {
+		printWarnings(s, []string{refused})
+	}
 	var notes []string
 	err = daemonuser.Of(f.file).Do(func() (err error) {
 		text, notes, err = f.render(ctx, cfg, cluster, subjects)

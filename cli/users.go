@@ -85,6 +85,8 @@ func listUsers(s streams, users []setup.User) error {
 		user := u.Impersonate.User
 		expires := "-"
 		switch {
+		case u.Refused:
+			user = "none (refused)"
 		case user != "":
 			source = "impersonation"
 		case u.Stored != nil:

@@ -53,6 +53,11 @@ type Configuration struct {
 	// sets it. A daemon does not start with any, and reloads only if their entries are unchanged.
 	UnusableFiles []error `yaml:"-" json:"-"`
 
+	// UnsafeSettings has an error for each setting of the file that gives more access than its author can
+	// have meant, such as a match that admits strangers. They fail kuberelay check, but not [Load] or [Parse]:
+	// a daemon reports them, and refuses only the matches and grants that depend on them.
+	UnsafeSettings []error `yaml:"-" json:"-"`
+
 	// FileHash is the SHA-256, in hex, of the bytes that [Load] or [LoadLenient] has parsed.
 	FileHash string `yaml:"-" json:"-"`
 
@@ -148,6 +153,11 @@ type Grant struct {
 	// KubeconfigUser makes the grant call as the user of the cluster's kubeconfig, in the place of
 	// Credential. Only kuberelay run sets it.
 	KubeconfigUser bool `yaml:"-" json:"-"`
+
+	// Refused makes every request that would use the grant fail. It is set if an empty value in the file
+	// would decide who the client is in the cluster. [Configuration.Hash] ignores it, so that hosts of
+	// all releases agree on one file.
+	Refused bool `yaml:"-" json:"-"`
 
 	// Impersonate is the user to impersonate. Default: the credential's own user.
 	Impersonate auth.Impersonation `yaml:"impersonate"`

@@ -153,6 +153,7 @@ func parse(
 			found = strictyaml.Problems{other}
 		} else {
 			found = append(found, file.check(document, found, withFiles, more)...)
+			file.markUnsafe(document, path)
 		}
 	}
 	for _, p := range found {

@@ -71,6 +71,20 @@ func WithoutUnsafeGrants(
 	}), notes
 }
 
+// RefusedGrants returns a note that names the clients with a refused grant for a cluster, or "" if there are none.
+func RefusedGrants(cfg *config.Configuration, cluster string) string {
+	var clients []string
+	for i := range cfg.Clients {
+		if slices.ContainsFunc(cfg.Clients[i].Grants, func(g config.Grant) bool { return g.Refused && g.Cluster == cluster }) {
+			clients = append(clients, cfg.Clients[i].Name)
+		}
+	}
+	if len(clients) == 0 {
+		return ""
+	}
+	return "there are no roles for the refused grants of " + message.List(clients) + ": correct what kuberelay check reports"
+}
+
 // DirectPermissions describes, by credential, the permissions in the roles for a cluster's direct grants.
 func DirectPermissions(cfg *config.Configuration, cluster string) map[string]string {
 	notes := make(map[string]string)

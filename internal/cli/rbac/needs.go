@@ -53,14 +53,15 @@ func needsOn(cfg *config.Configuration, cluster string) map[credentialAt]*Needs 
 	return needsOf(cfg, func(g *config.Grant) bool { return g.Cluster == cluster })
 }
 
-// needsOf returns what the selected grants need. It visits each grant once, client by client.
+// needsOf returns what the selected grants need. It visits each grant once, client by client. A refused grant
+// needs nothing: its role would go to a user whom the file's author has not meant.
 func needsOf(cfg *config.Configuration, selects func(*config.Grant) bool) map[credentialAt]*Needs {
 	all := make(map[credentialAt]*Needs)
 	for i := range cfg.Clients {
 		client := &cfg.Clients[i]
 		for j := range client.Grants {
 			g := &client.Grants[j]
-			if !selects(g) {
+			if !selects(g) || g.Refused {
 				continue
 			}
 			at := credentialAt{g.Credential, g.Cluster}

@@ -162,7 +162,12 @@ func (of *comparison) grant(before, after *config.Grant) (changes []clientChange
 		changes = append(changes, change)
 	}
 	credentialUserChanged := after.Impersonate.User == "" && before.Credential != after.Credential
-	if !reflect.DeepEqual(before.Impersonate, after.Impersonate) || credentialUserChanged {
+	switch {
+	case after.Refused && !before.Refused:
+		changes = append(changes, changed("is now refused at cluster "+after.Cluster+whom+", because of an empty value"))
+	case before.Refused && !after.Refused:
+		changes = append(changes, changed("is no longer refused at cluster "+after.Cluster+whom))
+	case !reflect.DeepEqual(before.Impersonate, after.Impersonate) || credentialUserChanged:
 		changes = append(changes, changed("is another user, or in other groups, at cluster "+after.Cluster+whom))
 	}
 	switch {

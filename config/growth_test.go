@@ -70,8 +70,9 @@ func TestChecksDoNotSearchAllClientsForEachClient(t *testing.T) {
 		c.Clients[i] = client
 	}
 	checks := map[string]func(){
-		"approvers": func() { c.Identities() },
-		"people":    func() { c.validatePeople(new(problems)) },
+		"approvers":  func() { c.Identities() },
+		"user names": func() { c.userNameWarnings() },
+		"people":     func() { c.validatePeople(new(problems)) },
 	}
 	done := make(chan string, len(checks))
 	for name, check := range checks {

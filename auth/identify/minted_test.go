@@ -47,3 +47,12 @@ func TestExpiryOfAMintedTokenEndsNoStream(t *testing.T) {
 		}
 	}
 }
+
+func TestAMintedTokenIsNamedByItsUnixUser(t *testing.T) {
+	who := Identity{credentials: [maxCredentials]credential{&minted{}, &idToken{}}}
+	for method, want := range map[Method]bool{UID: true, OIDC: true, Bearer: false, Certificate: false} {
+		if got := who.NamedBy(method); got != want {
+			t.Errorf("named by %s: %t, want %t", method, got, want)
+		}
+	}
+}

@@ -18,6 +18,17 @@ func (s subject) name() string { return revocable.OfCaller(s.client, s.person).S
 
 func (i *Identity) subject() subject { return subject{i.Client, i.Person} }
 
+// NamedBy reports whether one of the credentials is named by the method. A minted token has the name of its
+// Unix user, so it counts as [UID].
+func (i *Identity) NamedBy(m Method) bool {
+	return slices.ContainsFunc(i.credentials[:], func(e credential) bool {
+		if _, local := uidIn(e); local {
+			return m == UID
+		}
+		return e != nil && e.method() == m
+	})
+}
+
 // claim returns the claim of an ID token that names the person.
 func (p *People) claim() string { return cmp.Or(p.Claim, "sub") }
 

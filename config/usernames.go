@@ -1,0 +1,189 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/auth/identify"
+)
+
+// nameSpace holds the user names that people get in a cluster, from the names of one authentication method.
+// The names of different methods are not compared: Unix users as {person}@example.org are meant to be the people
+// with those addresses at an issuer. Validation keeps the people of different issuers and claims apart.
+type nameSpace struct {
+	cluster string
+	method  identify.Method
+}
+
+// namingMethods are the methods whose credentials have a person's name.
+var namingMethods = []identify.Method{identify.UID, identify.Certificate, identify.OIDC}
+
+// namePattern is the impersonate.user of a client with people, with the client's prefix.
+type namePattern struct {
+	client string
+	parts  []string // the texts before, between and after the places of the person's own name
+}
+
+func patternOf(c *Client, g *Grant) namePattern {
+	parts := strings.Split(g.Impersonate.User, header.PersonMark)
+	for i := range len(parts) - 1 {
+		parts[i] += c.People.Prefix
+	}
+	return namePattern{client: c.Name, parts: parts}
+}
+
+func (p namePattern) userOf(name string) string { return strings.Join(p.parts, name) }
+
+// nameIn returns the name of the person who gets the user name, or "" if nobody does.
+func (p namePattern) nameIn(user string) string {
+	length := len(user)
+	for _, part := range p.parts {
+		length -= len(part)
+	}
+	if length <= 0 {
+		return ""
+	}
+	name := user[len(p.parts[0]):][:length/(len(p.parts)-1)]
+	if p.userOf(name) != user {
+		return ""
+	}
+	return name
+}
+
+// userNames has what the grants of one [nameSpace] impersonate.
+type userNames struct {
+	fixed    map[string]bool          // the user names of clients that cannot be one of the people
+	patterns map[string][]namePattern // the distinct ones, by their first part
+	lengths  []int                    // of the keys of patterns
+}
+
+func (n *userNames) addPattern(p namePattern) {
+	first := p.parts[0]
+	if slices.ContainsFunc(n.patterns[first], func(other namePattern) bool { return slices.Equal(other.parts, p.parts) }) {
+		return
+	}
+	n.patterns[first] = append(n.patterns[first], p)
+	if !slices.Contains(n.lengths, len(first)) {
+		n.lengths = append(n.lengths, len(first))
+	}
+}
+
+// find returns a pattern that gives the user name to a person whose name is accepted.
+func (n *userNames) find(user string, accept func(name string) bool) (_ namePattern, found bool) {
+	for _, length := range n.lengths {
+		if length > len(user) {
+			continue
+		}
+		for _, p := range n.patterns[user[:length]] {
+			if name := p.nameIn(user); name != "" && accept(name) {
+				return p, true
+			}
+		}
+	}
+	return namePattern{}, false
+}
+
+// isTaken reports whether the user name belongs to somebody else than the person with the name. Of several people
+// who would get it, it belongs to the one with the most specific pattern, whose own name is the shortest. After a
+// tie it belongs to none of them.
+func (n *userNames) isTaken(user, name string) bool {
+	if n.fixed[user] {
+		return true
+	}
+	_, taken := n.find(user, func(other string) bool { return other != name && len(other) <= len(name) })
+	return taken
+}
+
+// userNames indexes the users that the grants impersonate.
+func (c *Configuration) userNames() map[nameSpace]*userNames {
+	all := make(map[nameSpace]*userNames)
+	c.eachImpersonation(func(client *Client, g *Grant, at nameSpace) {
+		if !client.namesPeople(g, at.method) {
+			return
+		}
+		if all[at] == nil {
+			all[at] = &userNames{fixed: make(map[string]bool), patterns: make(map[string][]namePattern)}
+		}
+		all[at].addPattern(patternOf(client, g))
+	})
+	c.eachImpersonation(func(client *Client, g *Grant, at nameSpace) {
+		// A user that many people share is none of them. A client of one person or program takes precedence for the
+		// credentials that it matches, so a person with another credential of the same method is somebody else. With
+		// another method, it may be the same person, as it is for kuberelay revoke.
+		isSomebodyElse := client.People != nil || client.hasMethod(at.method)
+		if all[at] != nil && isSomebodyElse && !strings.Contains(g.Impersonate.User, header.PersonMark) {
+			all[at].fixed[g.Impersonate.User] = true
+		}
+	})
+	return all
+}
+
+// eachImpersonation calls do for each grant that impersonates, and each name space of its cluster.
+func (c *Configuration) eachImpersonation(do func(*Client, *Grant, nameSpace)) {
+	for i := range c.Clients {
+		client := &c.Clients[i]
+		for j := range client.Grants {
+			g := &client.Grants[j]
+			if g.Impersonate.User == "" {
+				continue
+			}
+			for _, method := range namingMethods {
+				do(client, g, nameSpace{g.Cluster, method})
+			}
+		}
+	}
+}
+
+// namesPeople reports whether the grant derives user names from the names that the method gives to people.
+func (c *Client) namesPeople(g *Grant, method identify.Method) bool {
+	return c.People != nil && strings.Contains(g.Impersonate.User, header.PersonMark) && c.hasMethod(method)
+}
+
+// UserNameCheck returns a function that returns an error if a person may not get a user name from {person} in a
+// cluster, because that name is somebody else's. The function is safe for concurrent use.
+func (c *Configuration) UserNameCheck() func(who *identify.Identity, cluster, user string) error {
+	all := c.userNames()
+	prefixes := make(map[string]string) // by client
+	for i := range c.Clients {
+		if people := c.Clients[i].People; people != nil {
+			prefixes[c.Clients[i].Name] = people.Prefix
+		}
+	}
+	return func(who *identify.Identity, cluster, user string) error {
+		name := strings.TrimPrefix(who.Person, prefixes[who.Client])
+		for _, method := range namingMethods {
+			if names := all[nameSpace{cluster, method}]; names != nil && who.NamedBy(method) && names.isTaken(user, name) {
+				// kuberelay doctor splits this text as it does the Message of an identify.Refusal.
+				return fmt.Errorf("the user name %q is reserved for somebody else in the cluster; "+
+					"ask an administrator to choose a people.prefix with which no other user name begins", shorten(user))
+			}
+		}
+		return nil
+	}
+}
+
+// userNameWarnings names the clients that refuse some people, because their user names also fit a more
+// specific pattern. It is no error, since another prefix renames all of a client's people.
+func (c *Configuration) userNameWarnings() []string {
+	const anyName, most = "NAME", 10
+	all := c.userNames()
+	var warnings []string
+	seen := make(map[string]bool) // by the client whose people are refused
+	c.eachImpersonation(func(client *Client, g *Grant, at nameSpace) {
+		if !client.namesPeople(g, at.method) || len(warnings) == most {
+			return
+		}
+		user := patternOf(client, g).userOf(anyName)
+		wide, found := all[at].find(user, func(name string) bool { return name != anyName })
+		if !found || seen[wide.client] {
+			return
+		}
+		seen[wide.client] = true
+		warnings = append(warnings, fmt.Sprintf("client %s refuses people with names such as %q at cluster %s, because the user name %q "+
+			"belongs to client %s: choose prefixes of which none begins with another",
+			wide.client, wide.nameIn(user), at.cluster, user, client.Name))
+	})
+	return warnings
+}

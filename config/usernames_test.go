@@ -1,0 +1,79 @@
+package config
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+)
+
+// impersonating returns a client with a grant for the cluster prod.
+func impersonating(name string, m identify.Match, people *identify.People, user string) Client {
+	g := Grant{Cluster: "prod"}
+	g.Impersonate.User = user
+	return Client{Name: name, Match: []identify.Match{m}, People: people, Grants: []Grant{g}}
+}
+
+func unixTeam(name, prefix, user string) Client {
+	return impersonating(name, identify.Match{UnixGroup: name}, &identify.People{Prefix: prefix}, user)
+}
+
+// unixPerson returns the identity of a local process, as one of a client's people.
+func unixPerson(t *testing.T, client *Client, name string) *identify.Identity {
+	t.Helper()
+	d, err := identify.NewDirectory([]identify.Client{{Name: "c", Match: []identify.Match{{UID: new(uint32(1))}}}}, identify.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	peer := &identify.Peer{UID: 1, UIDKnown: true, Unix: true}
+	who, err := d.Identify(t.Context(), new(http.Request), peer, identify.NewAccepted(identify.Methods()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	who.Client = client.Name
+	who.Person = client.People.Prefix + name
+	return &who
+}
+
+func TestTwoPeopleNeverGetOneUserName(t *testing.T) {
+	const person = "{person}"
+	plain := unixTeam("a", "", person)
+	elsewhere := unixTeam("b", "ops-", person)
+	elsewhere.Grants[0].Cluster = "staging"
+	certificate := identify.Match{Certificate: &identify.CertificateMatch{Organization: "b"}}
+	for name, c := range map[string]struct {
+		own, other     Client
+		person         string
+		refused, warns bool
+	}{
+		"a longer prefix has the name":        {unixTeam("a", "corp-", person), unixTeam("b", "corp-ops-", person), "ops-ann", true, true},
+		"its own people are served":           {unixTeam("a", "corp-ops-", person), unixTeam("b", "corp-", person), "ann", false, true},
+		"other names are served":              {unixTeam("a", "corp-", person), unixTeam("b", "corp-ops-", person), "bob", false, true},
+		"the prefix alone is nobody's":        {plain, unixTeam("b", "ops-", person), "ops-", false, true},
+		"no prefix is the shortest":           {plain, unixTeam("b", "ops-", person), "ops-ann", true, true},
+		"a prefix may be part of the user":    {plain, unixTeam("b", "", "ops-{person}"), "ops-ann", true, true},
+		"a suffix counts too":                 {plain, unixTeam("b", "", "{person}-admin"), "ann-admin", true, true},
+		"so does a name that is repeated":     {plain, unixTeam("b", "", "{person}.{person}"), "ann.ann", true, true},
+		"a tie serves nobody":                 {unixTeam("a", "x-", person), unixTeam("b", "", "{person}-x"), "ann-x", true, false},
+		"two ways to write a prefix agree":    {unixTeam("a", "corp:", person), unixTeam("b", "", "corp:{person}"), "ann", false, false},
+		"separate prefixes do not meet":       {unixTeam("a", "corp:", person), unixTeam("b", "corp-ops:", person), "ops:ann", false, false},
+		"another cluster does not count":      {plain, elsewhere, "ops-ann", false, false},
+		"another method may name one person":  {plain, impersonating("b", certificate, &identify.People{Prefix: "ops-"}, person), "ops-ann", false, false},
+		"a shared user is none of the people": {plain, impersonating("b", certificate, &identify.People{}, "oncall"), "oncall", true, false},
+		"another account has the user":        {plain, impersonating("b", identify.Match{UnixUser: "ci"}, nil, "deploy"), "deploy", true, false},
+		"a token may be the person's own":     {plain, impersonating("ann", identify.Match{TokenSHA256: "0"}, nil, "ann"), "ann", false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := &Configuration{Clients: []Client{c.own, c.other}}
+			who := unixPerson(t, &c.own, c.person)
+			user := strings.ReplaceAll(c.own.Grants[0].Impersonate.User, person, who.Person)
+			if err := cfg.UserNameCheck()(who, "prod", user); (err != nil) != c.refused {
+				t.Errorf("user %s: %v, want refused: %t", user, err, c.refused)
+			}
+			if warnings := cfg.userNameWarnings(); (len(warnings) > 0) != c.warns {
+				t.Errorf("warnings %q, want some: %t", warnings, c.warns)
+			}
+		})
+	}
+}

@@ -173,6 +173,9 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 	case len(f.Users)+len(f.Team.Groups) == 0 && !grows && !f.OwnCredentials:
 		return errors.New("--users is missing: name users of this machine, such as --users=alice,bob, or people who log in with --issuer, --client-id and --groups; " +
 			"without a cluster administrator, use --own-credentials")
+	case partOfDistinguishedName(f.Users) != "":
+		return fmt.Errorf("--users: %q is a part of a distinguished name: name the users that people log in as",
+			partOfDistinguishedName(f.Users))
 	case reserved >= 0:
 		return fmt.Errorf("--users: %q is not a person: name the users that people log in as%s",
 			f.Users[reserved], aboutRoot(f.Users[reserved]))

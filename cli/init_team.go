@@ -22,7 +22,8 @@ func (f *initFlags) addTeamFlags(cmd *cobra.Command) {
 	fs.StringVar(&f.Team.Issuer, "issuer", "", "URL of the OIDC issuer for single sign-on. Default: no single sign-on.")
 	fs.StringVar(&f.Team.ClientID, "client-id", "", "OIDC client ID registered for kuberelay.")
 	fs.StringSliceVar(&f.Team.Groups, "groups", nil,
-		"OIDC groups whose members can use the cluster. Comma-separated; can be repeated.")
+		"OIDC groups whose members can use the cluster. Comma-separated; can be repeated. "+
+			"Put a name with commas into double quotes.")
 	fs.StringVar(&f.issuerAuthority, "issuer-certificate-authority", "",
 		"Path to the issuer's CA certificates, in PEM format. Default: the system trust store.")
 	for _, name := range []string{"issuer", "client-id", "groups"} {
@@ -36,16 +37,33 @@ func (f *initFlags) checkTeam() error {
 	invalid := slices.IndexFunc(t.Groups, func(g string) bool {
 		return g == "" || g != strings.TrimSpace(g) || strings.HasPrefix(g, "system:") || strings.Contains(g, "*")
 	})
-	switch {
+	switch part := partOfDistinguishedName(t.Groups); {
 	case t.Issuer+t.ClientID+f.issuerAuthority == "" && len(t.Groups) == 0:
 		return nil
 	case t.Issuer == "" || t.ClientID == "" || len(t.Groups) == 0:
 		return errors.New("--issuer, --client-id and --groups go together, as in --issuer=https://login.example.org --client-id=kuberelay --groups=engineering")
+	case part != "":
+		return fmt.Errorf(`--groups: %q is a part of a distinguished name, which was split at its commas: `+
+			`put each such name into double quotes, as in --groups='"CN=Admins,OU=Groups,DC=example"'`, part)
 	case invalid >= 0:
 		return fmt.Errorf("--groups: %q is not a group of people: name each group in full, as the issuer's tokens have it",
 			t.Groups[invalid])
 	}
 	return nil
+}
+
+// partOfDistinguishedName returns the first value of a comma-separated list that continues an LDAP distinguished
+// name, or "" if there is none. Such a part could be a name by itself, but it would admit other people.
+func partOfDistinguishedName(values []string) string {
+	for i, value := range values {
+		attribute, _, assigns := strings.Cut(value, "=")
+		isContainer := slices.Contains([]string{"ou", "dc", "o", "c"}, strings.ToLower(strings.TrimSpace(attribute)))
+		wasQuoted := strings.Contains(value, ",")
+		if i > 0 && assigns && isContainer && !wasQuoted {
+			return value
+		}
+	}
+	return ""
 }
 
 // checkIssuer contacts the OIDC issuer, if one is given, and checks that it can be used to log in.

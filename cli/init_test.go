@@ -49,8 +49,10 @@ func TestInitRefusesWrongFlags(t *testing.T) {
 		"--users=system:admin":          "is not a person",
 		"--issuer=https://i --groups=a": "go together",
 		"--issuer=https://i --client-id=k --groups=a,system:masters": "is not a group of people",
-		"--users=a --policy=all":            "want read-only or everything",
-		"--users=a --service-account=relay": "want NAMESPACE/NAME",
+		"--issuer=https://i --client-id=k --groups=CN=a,Ou=b":        `"Ou=b" is a part of a distinguished name`,
+		"--users=cn=ann,dc=example":                                  "is a part of a distinguished name",
+		"--users=a --policy=all":                                     "want read-only or everything",
+		"--users=a --service-account=relay":                          "want NAMESPACE/NAME",
 	} {
 		if r := run(t, "kuberelay", append([]string{"init"}, strings.Fields(flags)...)...); r.code != 2 || !strings.Contains(r.stderr, want) {
 			t.Errorf("%s: %+v", flags, r)
@@ -64,6 +66,23 @@ func TestTheOutcomeNamesWhoGetsARoleAndWhichProxyIsUsed(t *testing.T) {
 	for _, want := range []string{"ClusterRole edit to: user carol, group support.", "cluster prod through the proxy http://proxy:3128"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %q", want, got)
+		}
+	}
+}
+
+func TestWhichValuesContinueADistinguishedName(t *testing.T) {
+	for name, c := range map[string]struct {
+		values []string
+		want   string
+	}{
+		"a name was split":            {[]string{"data", "CN=Admins", "CN=Users", "DC=corp"}, "DC=corp"},
+		"it had spaces":               {[]string{"cn=Admins", " o=Example"}, " o=Example"},
+		"a name was quoted":           {[]string{"data", "OU=Admins,DC=corp"}, ""},
+		"groups have an equals sign":  {[]string{"team=sre", "team=data", "dc"}, ""},
+		"the first continues nothing": {[]string{"ou=sales", "data"}, ""},
+	} {
+		if got := partOfDistinguishedName(c.values); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -182,6 +182,7 @@ func (l *Login) New(ctx context.Context) (Token, error) {
 		return Token{}, err
 	}
 	defer unlock()
+	l.revokeIfExposed(ctx, f)
 	return l.logIn(ctx, f, entry{}) // no previous entry: the caller reports who has logged in
 }
 
@@ -197,18 +198,22 @@ func (l *Login) End(ctx context.Context) (ended bool, err error) {
 		return false, err
 	}
 	defer unlock()
-	kept, unreadable := f.read()
+	kept, unusable := f.read()
+	var found salvaged
+	if unusable != nil {
+		found = f.salvage()
+	}
 	if ended, err = f.remove(); err != nil || !ended {
 		return ended, err
 	}
-	if unreadable != nil {
-		return true, fmt.Errorf("the login is deleted here, but its file was damaged or not private, "+
-			"so %s may still accept its refresh token: end your session there", l.Issuer)
+	switch {
+	case unusable != nil:
+		err = l.revokeSalvaged(ctx, found)
+	case kept.RefreshToken != "":
+		err = l.revoke(ctx, kept)
 	}
-	if kept.RefreshToken == "" {
-		return true, nil
-	}
-	if err := l.revoke(ctx, kept); err != nil {
+	noRevocation := unusable == nil && errors.Is(err, errNoRevocation) // nobody else can have a private file's token
+	if err != nil && !noRevocation {
 		return true, fmt.Errorf("the login is deleted here, but %s may still accept its refresh token: %w", l.Issuer, err)
 	}
 	return true, nil

@@ -71,11 +71,16 @@ func (l *Login) renew(ctx context.Context, f *file, kept entry, since time.Time)
 	return next, nil
 }
 
-// revoke makes the issuer forget the refresh token (RFC 7009 §2.1), if it can.
+var errNoRevocation = errors.New("it cannot revoke tokens: end your session there")
+
+// revoke makes the issuer forget the refresh token (RFC 7009 §2.1).
 func (l *Login) revoke(ctx context.Context, kept entry) error {
 	i, err := l.discover(ctx, kept.Method)
-	if err != nil || i.RevocationURL == "" {
+	if err != nil {
 		return err
+	}
+	if i.RevocationURL == "" {
+		return errNoRevocation
 	}
 	form := url.Values{"token": {kept.RefreshToken}, "token_type_hint": {"refresh_token"}}
 	if err := i.call(ctx, i.RevocationURL, form, nil); err != nil {

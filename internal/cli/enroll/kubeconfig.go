@@ -66,12 +66,12 @@ func Open(files []string, h *Host) (*Kubeconfig, error) {
 	if i := slices.IndexFunc(files, func(file string) bool { _, err := os.Stat(file); return err == nil }); i >= 0 {
 		k.File = files[i] // as kubectl chooses
 	}
-	for _, user := range merged.AuthInfos {
-		if k.owns(user.Extensions) {
-			k.File = user.LocationOfOrigin
-			k.Exec = user.Exec
-			k.OwnIssuerCA = markOf(user.Extensions).OwnIssuerCA
-		}
+	anyUser := ownName(merged.AuthInfos, func(u *api.AuthInfo) bool { return k.owns(u.Extensions) })
+	if name := cmp.Or(k.everydayUser(merged), anyUser); name != "" {
+		user := merged.AuthInfos[name]
+		k.File = user.LocationOfOrigin
+		k.Exec = user.Exec
+		k.OwnIssuerCA = markOf(user.Extensions).OwnIssuerCA
 	}
 	for _, cluster := range merged.Clusters {
 		if k.owns(cluster.Extensions) {
@@ -94,7 +94,7 @@ type Saved struct {
 }
 
 // Save gives the kubeconfig a context for each target, whose user runs exec. Existing contexts keep
-// their names and namespaces, and the current context stays. After an error the file is as it was.
+// their names, namespaces, users and clusters, and the current context stays. After an error the file is as it was.
 func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err error) {
 	if err := os.MkdirAll(filepath.Dir(k.File), 0o700); err != nil {
 		return s, fmt.Errorf("cannot create the kubeconfig: %w; name another file with --kubeconfig", err)
@@ -121,40 +121,75 @@ func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err 
 	return s, err
 }
 
+func (k *Kubeconfig) defaultUser() string { return "kuberelay@" + k.host.URL.Host }
+
+// everydayUser returns the name of the host's user that new contexts get, or "" if there is none. A copy of an
+// entry has the same mark, and the person may have made one to impersonate an administrator.
+func (k *Kubeconfig) everydayUser(in *api.Config) string {
+	isPlain := func(u *api.AuthInfo) bool { return k.owns(u.Extensions) && u.Impersonate == "" }
+	if name := ownName(in.AuthInfos, isPlain, k.defaultUser()); name != "" {
+		return name
+	}
+	if u := in.AuthInfos[k.defaultUser()]; u != nil && k.owns(u.Extensions) {
+		return k.defaultUser()
+	}
+	return ""
+}
+
 // addUser adds or updates the host's user, and returns its name. An existing user keeps all but the plugin's
-// command line.
+// command line. Its copies get the new command line too, unless the person has changed theirs.
 func (k *Kubeconfig) addUser(file *api.Config, exec *api.ExecConfig) string {
-	name := nameFor(file.AuthInfos, k.merged.AuthInfos, func(u *api.AuthInfo) bool {
-		return k.owns(u.Extensions)
-	}, "kuberelay@"+k.host.URL.Host)
-	user := cmp.Or(file.AuthInfos[name], api.NewAuthInfo())
-	user.Exec = cmp.Or(user.Exec, exec.DeepCopy())
-	user.Exec.Command = exec.Command
-	user.Exec.Args = exec.Args
-	maps.Copy(user.Extensions, mark{URL: k.host.URL.String(), OwnIssuerCA: k.OwnIssuerCA}.extensions())
-	file.AuthInfos[name] = user
+	name := cmp.Or(k.everydayUser(file), unusedName(file.AuthInfos, k.merged.AuthInfos, k.defaultUser()))
+	file.AuthInfos[name] = cmp.Or(file.AuthInfos[name], api.NewAuthInfo())
+	for other, user := range file.AuthInfos {
+		if other != name && !k.runsConfirmedLogin(user) {
+			continue
+		}
+		user.Exec = cmp.Or(user.Exec, exec.DeepCopy())
+		user.Exec.Command = exec.Command
+		user.Exec.Args = exec.Args
+		maps.Copy(user.Extensions, mark{URL: k.host.URL.String(), OwnIssuerCA: k.OwnIssuerCA}.extensions())
+	}
 	return name
+}
+
+func (k *Kubeconfig) runsConfirmedLogin(u *api.AuthInfo) bool {
+	return k.owns(u.Extensions) && u.Exec != nil && k.Exec != nil && slices.Equal(u.Exec.Args, k.Exec.Args)
 }
 
 // add adds or updates the cluster and the context of a target, and returns the context's name.
 func (k *Kubeconfig) add(file *api.Config, t Target, user string) string {
 	own := mark{URL: k.host.URL.String(), Cluster: t.Cluster}
 	qualified := t.Cluster + "@" + k.host.URL.Host
-	cluster := nameFor(file.Clusters, k.merged.Clusters, func(c *api.Cluster) bool {
-		return markOf(c.Extensions) == own
-	}, qualified)
-	entry := cmp.Or(file.Clusters[cluster], &api.Cluster{Extensions: own.extensions()}) // the person may have added a proxy-url
-	entry.Server = t.Server
-	hosts.ToKubeconfig(entry, t.Hosts)
-	file.Clusters[cluster] = entry
-
-	name := nameFor(file.Contexts, k.merged.Contexts, func(c *api.Context) bool {
-		return markOf(c.Extensions) == own
-	}, t.Cluster, qualified)
+	cluster := k.addCluster(file, t, own, qualified)
+	name := cmp.Or(
+		ownName(file.Contexts, func(c *api.Context) bool { return markOf(c.Extensions) == own }, t.Cluster, qualified),
+		unusedName(file.Contexts, k.merged.Contexts, t.Cluster, qualified),
+	)
 	context := cmp.Or(file.Contexts[name], &api.Context{Extensions: own.extensions()})
-	context.Cluster = cluster
-	context.AuthInfo = user
+	if !exists(file.Clusters, k.merged.Clusters, context.Cluster) {
+		context.Cluster = cluster
+	}
+	if !exists(file.AuthInfos, k.merged.AuthInfos, context.AuthInfo) {
+		context.AuthInfo = user
+	}
 	file.Contexts[name] = context
+	return name
+}
+
+// addCluster adds or updates the cluster of a target, and returns its name. An existing cluster keeps what the
+// person has added, such as a proxy-url. Its copies get the new address too, unless the person has changed theirs.
+func (k *Kubeconfig) addCluster(file *api.Config, t Target, own mark, wanted string) string {
+	isOwn := func(c *api.Cluster) bool { return markOf(c.Extensions) == own }
+	name := cmp.Or(ownName(file.Clusters, isOwn, wanted), unusedName(file.Clusters, k.merged.Clusters, wanted))
+	file.Clusters[name] = cmp.Or(file.Clusters[name], &api.Cluster{Extensions: own.extensions()})
+	previous := file.Clusters[name].Server
+	for _, entry := range file.Clusters {
+		if isOwn(entry) && entry.Server == previous {
+			entry.Server = t.Server
+			hosts.ToKubeconfig(entry, t.Hosts)
+		}
+	}
 	return name
 }
 
@@ -177,21 +212,30 @@ func (k *Kubeconfig) removeOthers(file *api.Config, targets []Target) (removed [
 	return removed
 }
 
-// nameFor returns the name of the entry in file for which own is true. If there is none, it returns the
-// first wanted name that is unused, or else the last wanted name with a numeric suffix.
-func nameFor[T any](file, merged map[string]*T, own func(*T) bool, wanted ...string) string {
-	for _, name := range slices.Sorted(maps.Keys(file)) {
-		if own(file[name]) {
+// ownName returns the name of an entry for which own is true, or "" if there is none. It prefers the names that
+// this package gives, because the other entries may be copies.
+func ownName[T any](entries map[string]*T, own func(*T) bool, given ...string) string {
+	for _, name := range slices.Concat(given, slices.Sorted(maps.Keys(entries))) {
+		if entry := entries[name]; entry != nil && own(entry) {
 			return name
 		}
 	}
+	return ""
+}
+
+// unusedName returns the first wanted name that is unused, or else the last wanted name with a numeric suffix.
+func unusedName[T any](file, merged map[string]*T, wanted ...string) string {
 	for n := 0; ; n++ {
 		name := wanted[min(n, len(wanted)-1)]
 		if n >= len(wanted) {
 			name = fmt.Sprintf("%s-%d", name, n-len(wanted)+2)
 		}
-		if file[name] == nil && merged[name] == nil {
+		if !exists(file, merged, name) {
 			return name
 		}
 	}
+}
+
+func exists[T any](file, merged map[string]*T, name string) bool {
+	return file[name] != nil || merged[name] != nil
 }

@@ -89,3 +89,56 @@ func TestMalformedKubeconfigIsExplained(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestASecondLoginGivesNoContextACopiedEntry(t *testing.T) {
+	const user, cluster = "kuberelay@b:1", "prod@b:1"
+	for name, c := range map[string]struct {
+		edit          func(*api.Config)
+		prod, staging string // the users of these contexts
+	}{
+		"the original has its name": {func(*api.Config) {}, user, user},
+		"the original was renamed": {func(k *api.Config) {
+			k.AuthInfos["me"] = k.AuthInfos[user]
+			k.Contexts["prod"].AuthInfo = "me"
+			delete(k.AuthInfos, user)
+		}, "me", "me"},
+		"the original user and cluster were deleted": {func(k *api.Config) {
+			delete(k.AuthInfos, user)
+			k.Contexts["prod"].Cluster = "gone"
+		}, user, user},
+		"the original impersonates too": {func(k *api.Config) { k.AuthInfos[user].Impersonate = "viewer" }, user, user},
+		"the context has another user": {func(k *api.Config) {
+			k.AuthInfos["viewer"] = api.NewAuthInfo()
+			k.Contexts["prod"].AuthInfo = "viewer"
+		}, "viewer", user},
+	} {
+		t.Run(name, func(t *testing.T) {
+			files := []string{filepath.Join(t.TempDir(), "config")}
+			save(t, files, bastion, Saved{Contexts: []string{"prod"}, Current: "prod"}, prod)
+			k := must(clientcmd.LoadFromFile(files[0]))
+			k.AuthInfos["admin"] = k.AuthInfos[user].DeepCopy()
+			k.AuthInfos["admin"].Impersonate = "cluster-admin"
+			k.Clusters["admin"] = k.Clusters[cluster].DeepCopy()
+			k.Contexts["admin"] = k.Contexts["prod"].DeepCopy()
+			k.Contexts["admin"].AuthInfo = "admin"
+			k.Contexts["admin"].Cluster = "admin"
+			k.CurrentContext = ""
+			c.edit(k)
+			clientcmd.WriteToFile(*k, files[0])
+
+			moved := Target{Cluster: "prod", Server: "https://b:3"}
+			changed := &api.ExecConfig{Command: "kuberelay", Args: []string{"login", "--scope=email"}}
+			must(must(Open(files, bastion)).Save([]Target{moved, staging}, changed))
+			k = must(clientcmd.LoadFromFile(files[0]))
+			got := []string{
+				k.CurrentContext, k.Contexts["prod"].AuthInfo, k.Contexts["staging"].AuthInfo, k.Contexts["admin"].AuthInfo,
+				k.Contexts["prod"].Cluster, k.Clusters[cluster].Server, k.Clusters["admin"].Server,
+				k.AuthInfos[c.staging].Exec.Args[1], strings.Join(k.AuthInfos["admin"].Exec.Args, " "),
+			}
+			want := []string{"prod", c.prod, c.staging, "admin", cluster, moved.Server, moved.Server, "--scope=email", "login --scope=email"}
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+		})
+	}
+}

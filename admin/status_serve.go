@@ -25,6 +25,8 @@ type ConfigStatus struct {
 	HostFile string `json:"hostFile,omitempty"`
 	// NeedRestart are the fields whose change takes effect at the next restart.
 	NeedRestart []string `json:"needRestart,omitempty"`
+	// Unsafe are the first 20 settings for which kuberelay check fails, although the file is in effect.
+	Unsafe []string `json:"unsafe,omitempty"`
 }
 
 // ReloadStatus is the result of an attempt to reload the configuration file.

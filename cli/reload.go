@@ -55,7 +55,7 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 				}
 				_, err = fmt.Fprintln(s.out, text)
 				status, _ := client.Status(ctx) // the reload has succeeded in any case
-				for _, warning := range append(absentUsers(status.Config), driftWarnings(status, time.Now())...) {
+				for _, warning := range slices.Concat(unsafeSettings(status.Config), absentUsers(status.Config), driftWarnings(status, time.Now())) {
 					fmt.Fprintln(s.err, "warning: "+message.OneLine(warning))
 				}
 				return err
@@ -83,6 +83,14 @@ func driftWarnings(s admin.Status, now time.Time) (warnings []string) {
 }
 
 const rolesHint = "A new client may need new roles in the cluster: kuberelay rbac prints them."
+
+// unsafeSettings returns the errors that a process reports about the file that it has loaded.
+func unsafeSettings(running *admin.ConfigStatus) []string {
+	if running == nil {
+		return nil
+	}
+	return running.Unsafe
+}
 
 // absentUsers returns check's warnings about the Unix users and groups in a process's file. If the
 // caller cannot read that file, unknown names are reported only in the process's log.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"go.uber.org/zap"
+
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
@@ -27,6 +29,7 @@ func (cs *clients) newAccess(g *generation) (a admission.Access, err error) {
 		Listeners: make(map[string]identify.Accepted),
 		Audit:     g.audit,
 		Shells:    cs.shells,
+		CheckUser: g.config.UserNameCheck(),
 	}
 	admission.CountRefusals(&a, &cs.counts)
 	for i := range g.config.Clients {
@@ -46,6 +49,9 @@ func (cs *clients) newAccess(g *generation) (a admission.Access, err error) {
 	}
 	for _, absent := range a.Directory.Absent() {
 		cs.log.Warn(absent)
+	}
+	for _, problem := range g.config.UnsafeSettings {
+		cs.log.Error("a setting is unsafe", zap.Error(problem))
 	}
 	for _, l := range g.config.Listeners {
 		if l.Mode == config.Shared {
@@ -99,7 +105,7 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 	}
 	t = admission.Terms{
 		Cluster: cluster.Route(), Policy: c.ListNamespaces.Apply(rules),
-		PolicyName: cmp.Or(rules.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice,
+		PolicyName: cmp.Or(rules.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice, Refused: c.Refused,
 	}
 	if c.KubeconfigUser {
 		t.Credential = "kubeconfig"

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip/wire"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
@@ -124,6 +125,7 @@ func (r *statusReporter) report() admin.Status {
 	if r.options.ConfigFile != "" {
 		s.Config = r.reloads().status(r.options.ConfigFile, g.hash)
 		s.Config.NeedRestart = g.waiting
+		s.Config.Unsafe = unsafeSettings(g.config)
 		s.Config.ChangedAt = g.changedAt
 		if h := g.config.Host; h != nil {
 			s.Config.HostFile = h.Path
@@ -171,6 +173,15 @@ func (r *statusReporter) report() admin.Status {
 	s.Expiring, _ = expiring()
 	s.Decisions, _ = decided()
 	return diagnosis.WithProblems(s, time.Now())
+}
+
+// unsafeSettings returns the value of [admin.ConfigStatus.Unsafe].
+func unsafeSettings(cfg *config.Configuration) (texts []string) {
+	const most = 20
+	for _, problem := range cfg.UnsafeSettings[:min(len(cfg.UnsafeSettings), most)] {
+		texts = append(texts, problem.Error())
+	}
+	return texts
 }
 
 // clusters begins to read the status of all clusters at once, and returns a func that waits for it.

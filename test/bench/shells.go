@@ -78,7 +78,7 @@ clients:
 listeners:
 - {name: local, address: "127.0.0.1:0", mode: shared, cluster: bench, identify: [uid], tls: {certFile: %[4]q, keyFile: %[4]q}}
 audit: {file: %[5]q}
-recording: {directory: %[6]q, recipients: [%[7]s]}
+recording: {directory: %[6]q%[7]s}
 log: {format: json}
 `
 
@@ -92,15 +92,15 @@ func (e environment) startForShells(ctx context.Context, name string) (*proxy, e
 		recorded:  name != webSocket && name != overSPDY,
 		directory: filepath.Join(dir, "sessions"),
 	}
-	recipient := ""
+	recipients := ""
 	if name == webSocketEncrypted {
 		if setup.identity, err = age.GenerateX25519Identity(); err != nil {
 			return nil, err
 		}
-		recipient = setup.identity.Recipient().String()
+		recipients = ", recipients: [" + setup.identity.Recipient().String() + "]"
 	}
 	file := filepath.Join(dir, "config.yaml")
-	text := fmt.Sprintf(shellsConfig, e.kubeconfig, os.Getuid(), setup.recorded, e.origin.certFile, filepath.Join(dir, "audit.jsonl"), setup.directory, recipient)
+	text := fmt.Sprintf(shellsConfig, e.kubeconfig, os.Getuid(), setup.recorded, e.origin.certFile, filepath.Join(dir, "audit.jsonl"), setup.directory, recipients)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return nil, err
 	}

@@ -53,6 +53,14 @@ var rules = []rule{
 		"daemon/clients.go", without("cs.life.loop(issuerWatchGuard, cs.watchIssuers)"),
 	},
 	{
+		"a refused grant serves nobody", "daemon.TestARefusedGrantServesNobodyAndIsReported",
+		"daemon/clients_access.go", with("Refused: {{c.Refused}}", "config.Grant{}.Refused"),
+	},
+	{
+		"a person does not get another's user name", "daemon.TestAPersonDoesNotGetAnothersUserName",
+		"daemon/clients_access.go", with("g.config.UserNameCheck()", "nil"),
+	},
+	{
 		"ID tokens identify clients", "daemon.TestAnUnusableFileBlocksAChangeOfItsEntry",
 		"daemon/clients_access.go", with("g.config.Issuers", "nil"),
 	},

@@ -101,12 +101,18 @@ func Run(ctx context.Context, o Options) []Finding {
 // and still returns the configuration, so that the other checks can run. It returns none if the file
 // itself, or its host file, has unsafe permissions.
 func (d *doctor) file() ([]Finding, *config.Configuration) {
+	const do = "correct it, then run kuberelay check"
 	f := &findings{of: "configuration " + d.options.File}
 	cfg, err := config.Load(d.options.File)
 	if err == nil {
-		f.ok("configuration", "is valid: %s, %s, %s",
-			message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
-			message.Count(len(cfg.Listeners), "listener"))
+		for _, problem := range cfg.UnsafeSettings {
+			f.fail("configuration", do, "%v", problem)
+		}
+		if len(cfg.UnsafeSettings) == 0 {
+			f.ok("configuration", "is valid: %s, %s, %s",
+				message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
+				message.Count(len(cfg.Listeners), "listener"))
+		}
 		for _, warning := range append(cfg.Warnings(d.now()), readiness.Warnings(cfg)...) {
 			f.warn("configuration", "change it, unless it is intended", "%s", warning)
 		}
@@ -115,7 +121,6 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 		}
 		return f.list, cfg
 	}
-	const do = "correct it, then run kuberelay check"
 	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		for _, p := range problems {
 			advice := do

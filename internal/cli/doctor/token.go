@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
@@ -75,7 +76,7 @@ func grantsOf(
 		client := &cfg.Clients[slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == there.Client })]
 		for j := range client.Grants {
 			if g := &client.Grants[j]; g.Cluster == cluster {
-				granted(f, g, of, clients, &there)
+				granted(f, cfg, g, of, clients, &there)
 			}
 		}
 	}
@@ -102,10 +103,14 @@ func refused(f *findings, check string, err error) {
 }
 
 // granted adds the user that a grant's cluster sees. of follows the policy's name.
-func granted(f *findings, g *config.Grant, of string, clients *identify.Directory, who *identify.Identity) {
+func granted(f *findings, cfg *config.Configuration, g *config.Grant, of string, clients *identify.Directory, who *identify.Identity) {
 	at := "cluster " + g.Cluster + ", policy " + g.Policy + of
 	if g.OnRequest != nil {
 		at += " on request"
+	}
+	if g.Refused {
+		f.fail("grant", "correct what kuberelay check reports", "%s: is refused, because of an empty value", at)
+		return
 	}
 	if g.Impersonate.User == "" {
 		f.ok("grant", "%s: as the user of credential %s", at, g.Credential)
@@ -121,6 +126,9 @@ func granted(f *findings, g *config.Grant, of string, clients *identify.Director
 			return
 		}
 		as, err := g.Impersonate.Template().For(who.Person, brought)
+		if err == nil && strings.Contains(g.Impersonate.User, header.PersonMark) {
+			err = cfg.UserNameCheck()(who, g.Cluster, as.User())
+		}
 		if err != nil {
 			refused(f, "grant", err)
 			return

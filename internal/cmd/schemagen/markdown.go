@@ -24,7 +24,7 @@ const introduction = `# Configuration reference
 
 This page lists every field of the YAML file that ` + "`kuberelay serve --config=FILE`" + ` reads. It is generated from the source. To create your first file, [run ` + "`kuberelay init`" + `](serve.md). To see most sections in use, read the [example configuration](https://github.com/kuberelay/kuberelay/blob/main/config/testdata/example.yaml).
 
-To validate a file, run ` + "`kuberelay check`" + `, which lists every error with its line number. Unknown fields, wrong types, durations without a unit and empty values are all errors. For completion in your editor, use the JSON Schema from ` + "`kuberelay schema`" + `.
+To validate a file, run ` + "`kuberelay check`" + `, which lists every error with its line number. Unknown fields, wrong types, durations without a unit and fields without a value are all errors. So are [empty values that would give more access](identity-providers.md#unsafe-settings). For completion in your editor, use the JSON Schema from ` + "`kuberelay schema`" + `.
 
 The file and ` + "`host.yaml`" + ` may have anchors, aliases, merge keys (` + "`<<`" + `) and empty documents, but no tags. A mapping's own fields win over merged ones, and an earlier merge over a later one. All aliases together may stand for 1,000,000 keys and values, and 16 MiB of text.
 

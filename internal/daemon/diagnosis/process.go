@@ -48,6 +48,9 @@ func (r *report) process(s admin.Status) {
 			r.found[len(r.found)-1].Cause += "\n" + message.OneLine(line)
 		}
 	}
+	for _, setting := range s.Config.Unsafe {
+		r.fail(Error, "configuration", "correct it, then run kuberelay check and kuberelay reload", "a setting is unsafe: %s", setting)
+	}
 	if fields := s.Config.NeedRestart; len(fields) > 0 {
 		r.add(Warning, "in-force", "to apply them, "+Restart,
 			"the configuration has changes that wait for a restart: %s", strings.Join(fields, ", "))

@@ -23,6 +23,8 @@ import (
 type Access struct {
 	// Directory authenticates clients.
 	Directory *identify.Directory
+	// CheckUser returns an error if a person may not get a user name from {person} in a cluster. It may be nil.
+	CheckUser func(who *identify.Identity, cluster, user string) error
 	// Clients has the clients that the directory knows, by name.
 	Clients map[string]*Client
 	// Revoked says, by name, until when a client is refused. The zero time means until an operator
@@ -128,6 +130,8 @@ type Terms struct {
 	KubeconfigUser bool
 	// Unshared is true if only one person or program depends on the credential.
 	Unshared bool
+	// Refused is true if no request may use the grant, because the configuration does not say who the client is.
+	Refused bool
 }
 
 // Caller holds the authenticated client of a request and the result of its authorization.

@@ -1,7 +1,9 @@
 package admission
 
 import (
+	"errors"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -125,12 +127,30 @@ type PersonAs struct {
 	Claim string
 }
 
+var errGrantRefused = errors.New("your grant for this cluster is refused, because its configuration has an empty value; " +
+	"ask an administrator to correct what kuberelay check reports")
+
 // as returns the user that is impersonated when the identity uses this grant. It returns nil for
 // the credential's own user.
 func (g *Grant) as(a *Access, i *identify.Identity) (*header.As, error) {
+	if g.Refused {
+		return nil, errGrantRefused
+	}
 	if g.People == nil {
 		return g.As, nil
 	}
+	as, err := g.personAs(a, i)
+	fromPerson := strings.Contains(g.People.Template.User.User, header.PersonMark)
+	if err != nil || !fromPerson || a.CheckUser == nil {
+		return as, err
+	}
+	if err := a.CheckUser(i, g.Cluster.Name, as.User()); err != nil {
+		return nil, err
+	}
+	return as, nil
+}
+
+func (g *Grant) personAs(a *Access, i *identify.Identity) (*header.As, error) {
 	if len(g.People.Template.AllowGroups) == 0 { // so a failed lookup of groups does not matter
 		return g.People.Template.For(i.Person, nil)
 	}

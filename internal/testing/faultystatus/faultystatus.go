@@ -53,6 +53,7 @@ func All(now time.Time) []Case {
 		{"warning", "warning admin", "admin server has failed: <b>", status{AdminError: "<b>"}},
 		{"error", "failed files", "state file /s cannot", status{Files: []admin.FileStatus{{What: "state file", Path: "/s"}}}},
 		{"error", "failed in-force", "reload was refused", status{Config: &admin.ConfigStatus{LastReload: &admin.ReloadStatus{Error: "a"}}}},
+		{"error", "failed configuration", "unsafe: user is empty", status{Config: &admin.ConfigStatus{Unsafe: []string{"user is empty"}}}},
 		{"warning", "warning in-force", "restart: admin", status{Config: &admin.ConfigStatus{NeedRestart: []string{"admin"}}}},
 
 		{"error", "failed served", "prod is not ready", status{Clusters: []admin.ClusterStatus{{Name: "prod"}}}},

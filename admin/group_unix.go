@@ -3,10 +3,13 @@
 package admin
 
 import (
+	"cmp"
+	"context"
 	"io/fs"
-	"os/user"
 	"strconv"
 	"syscall"
+
+	"github.com/kuberelay/kuberelay/internal/os/accounts"
 )
 
 // groupOf is the name of a file's group, or its ID if it has no name.
@@ -16,8 +19,7 @@ func groupOf(info fs.FileInfo) string {
 		return "unknown"
 	}
 	gid := strconv.FormatUint(uint64(stat.Gid), 10)
-	if g, err := user.LookupGroupId(gid); err == nil {
-		return g.Name
-	}
-	return gid
+	ctx, cancel := context.WithTimeout(context.Background(), accounts.Wait)
+	defer cancel()
+	return cmp.Or(accounts.GroupName(ctx, gid), gid)
 }

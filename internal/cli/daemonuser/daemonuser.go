@@ -3,6 +3,7 @@
 package daemonuser
 
 import (
+	"context"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/os/accounts"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -19,9 +21,18 @@ import (
 // Tests replace the package's directory and the accounts.
 var (
 	packagedDirectory = "/etc/kuberelay"
-	lookUpName        = user.Lookup
-	lookUpID          = user.LookupId
+	lookUpName        = briefly(accounts.UserNamed)
+	lookUpID          = briefly(accounts.UserWithID)
 )
+
+// briefly keeps a directory service that hangs from delaying a command for long.
+func briefly[T any](lookUp func(context.Context, string) (T, error)) func(string) (T, error) {
+	return func(key string) (T, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), accounts.Wait)
+		defer cancel()
+		return lookUp(ctx, key)
+	}
+}
 
 // User is the account that a daemon runs as, or that a file is read as.
 type User struct {
@@ -143,11 +154,12 @@ func userOf(account *user.User) *User {
 	u := &User{Name: account.Username, Home: account.HomeDir}
 	u.UID, _ = strconv.Atoi(account.Uid)
 	u.GID, _ = strconv.Atoi(account.Gid)
-	groups, _ := account.GroupIds() // on an error, the user only has fewer permissions
-	for _, group := range groups {
-		if gid, err := strconv.Atoi(group); err == nil {
-			u.Groups = append(u.Groups, gid)
-		}
+	gids, err := briefly(accounts.GroupIDs)(account.Username)
+	if err != nil {
+		gids, _ = accounts.LocalGroupIDs(account) // on an error, the user only has fewer permissions
+	}
+	for _, gid := range gids {
+		u.Groups = append(u.Groups, int(gid))
 	}
 	return u
 }

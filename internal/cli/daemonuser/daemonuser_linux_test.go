@@ -47,7 +47,8 @@ func TestWhoseDaemonItIs(t *testing.T) {
 		return
 	}
 	account := &user.User{Username: "kuberelay", Uid: "61001", Gid: "61001", HomeDir: "/var/lib/kuberelay"}
-	defer func(dir string) { packagedDirectory, lookUpName, lookUpID = dir, user.Lookup, user.LookupId }(packagedDirectory)
+	dir, byName, byID := packagedDirectory, lookUpName, lookUpID
+	defer func() { packagedDirectory, lookUpName, lookUpID = dir, byName, byID }()
 	lookUpID = func(uid string) (*user.User, error) {
 		if uid == account.Uid {
 			return account, nil

@@ -1,14 +1,15 @@
 package fileperm
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 
+	"github.com/kuberelay/kuberelay/internal/os/accounts"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -75,7 +76,9 @@ func Self() string { return userName(os.Geteuid()) }
 
 // userName returns a user's name, or the ID if there is no such account.
 func userName(uid int) string {
-	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+	ctx, cancel := context.WithTimeout(context.Background(), accounts.Wait)
+	defer cancel()
+	if u, err := accounts.UserWithID(ctx, strconv.Itoa(uid)); err == nil {
 		return message.ShellWord(u.Username)
 	}
 	return strconv.Itoa(uid)

@@ -184,6 +184,7 @@ func (b *builder) uid(at owner, field, client string, uid uint32) {
 func (b *builder) unixUser(at owner, client, name string) {
 	uid, err := b.lookupUser(name)
 	b.d.users = append(b.d.users, userMatch{client, name, uid, err})
+	b.d.userNames[name] = true
 	if err != nil {
 		return // the user may be created later
 	}

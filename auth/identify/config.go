@@ -57,9 +57,9 @@ type Match struct {
 	UID *uint32 `yaml:"uid"`
 
 	// UnixUser matches local processes by user name. The name is resolved when the configuration
-	// loads and every 30 s, using /etc/passwd and getent(1), so SSSD and LDAP work. An unknown name
-	// matches nobody. If a name stops resolving, its last uid still matches for five minutes,
-	// unless that uid is given to another user.
+	// loads and every 30 s, using /etc/passwd and getent(1), so SSSD and LDAP work. Digits are a name
+	// too: for a user ID, use UID. An unknown name matches nobody. If a name stops resolving, its
+	// last uid still matches for five minutes, unless that uid is given to another user.
 	UnixUser string `yaml:"unixUser"`
 
 	// UnixGroup matches local processes whose user is in this group. The name is resolved like

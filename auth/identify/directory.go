@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+	"github.com/kuberelay/kuberelay/internal/os/accounts"
 )
 
 // Directory maps credentials to the clients of one configuration. It is immutable, and safe for
@@ -26,9 +27,12 @@ type Directory struct {
 	numbers       map[uint32]string // the client's name for each uid that is configured by number
 	disputed      map[uint32]bool   // uids that match two clients because a user's uid has changed
 	users         []userMatch
-	unixGroups    map[string]string // the client's name by group, as the configuration spells it
-	unresolved    unixNames         // the names that had no ID when this directory was made
-	passesGroups  map[string]bool   // by the client's name, if [Client.PassesGroups] is set
+	userNames     map[string]bool      // the names in users
+	uidsAsNames   map[uint32]userMatch // see [Directory.findUIDsAsNames]
+	localGroups   []string             // the keys of unixGroups that are in [groupFile]
+	unixGroups    map[string]string    // the client's name by group, as the configuration spells it
+	unresolved    unixNames            // the names that had no ID when this directory was made
+	passesGroups  map[string]bool      // by the client's name, if [Client.PassesGroups] is set
 	tokens        map[digest]*tokenEntry
 	commonNames   map[string]string
 	organizations map[string]string
@@ -61,7 +65,7 @@ type Options struct {
 
 	// Users has the IDs of system users. It outlives the Directory, so that nobody loses access if
 	// a reload happens while a directory service is down. If it is nil, users are looked up for
-	// this Directory alone.
+	// this Directory alone, and a directory service's namesakes of local accounts only when a caller needs them.
 	Users *Users
 
 	// LookupUser returns the user ID of a system user, in place of Users. Groups are then not
@@ -113,12 +117,15 @@ func (e *MatchError) Path() string {
 // [Options.Issuers] begins with the field, as in "issuers[0].url: ". No issuer is contacted yet. A user
 // that the system does not know is not an error: see [Directory.Absent].
 func NewDirectory(clients []Client, o Options) (*Directory, error) {
+	names := unixNamesOf(clients)
+	ofNamesakes := names
 	if o.Users == nil {
 		o.Users = NewUsers()
+		ofNamesakes = unixNames{} // they make no configuration invalid, so validating one need not wait for them
 	}
 	asksSystem := o.LookupUser == nil
 	if asksSystem {
-		o.Users.refresh(context.Background(), unixNamesOf(clients))
+		o.Users.refresh(context.Background(), names, ofNamesakes, accounts.Wait)
 		o.LookupUser = o.Users.Lookup
 	}
 	if o.Now == nil {
@@ -138,6 +145,8 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 			purposes:      make(map[string][]string),
 			uids:          make(map[uint32]*uidEntry, len(clients)),
 			numbers:       make(map[uint32]string),
+			disputed:      make(map[uint32]bool),
+			userNames:     make(map[string]bool, len(names.users)),
 			unixGroups:    make(map[string]string),
 			tokens:        make(map[digest]*tokenEntry, len(clients)),
 			commonNames:   make(map[string]string),
@@ -158,7 +167,7 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 		return nil, errors.Join(b.problems...)
 	}
 	b.d.allNamings = b.d.distinctNamings()
-	b.d.unresolved = b.d.findUnresolved()
+	b.d.indexUnixNames()
 	if !asksSystem {
 		b.d.unresolved.users = nil
 	}

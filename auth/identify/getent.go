@@ -11,21 +11,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/os/subprocess"
+	"github.com/kuberelay/kuberelay/internal/os/accounts"
 )
 
-// This file queries the system's user database. Without cgo, package user reads only /etc/passwd
-// and /etc/group. The other sources of the name service switch, such as SSSD and LDAP, require
-// getent(1) and id(1).
+// This file queries the system's user database: see package accounts.
 
 // account is a user or a group. name is spelled as the system prints it.
 type account struct {
 	id    uint32
 	name  string
-	local bool // it is a group in [groupFile]
+	local bool // it was read from [groupFile] or [userFile]
 }
 
-var errLookupTimeout = errors.New("no response in time")
+var errLookupTimeout = accounts.ErrTimeout
 
 // isNotFound reports whether a lookup has completed without finding the name. An unreachable
 // directory can have that result too: getent's exit status is the same.
@@ -37,10 +35,19 @@ func findUser(ctx context.Context, name string) (account, error) {
 	if u, err := user.Lookup(name); err == nil {
 		return parseAccount(u.Uid, u.Username)
 	}
+	return findSystemUser(ctx, name)
+}
+
+// findSystemUser asks the sources in the order of nsswitch.conf.
+func findSystemUser(ctx context.Context, name string) (account, error) {
+	if isNumeric(name) {
+		return findNumericUser(ctx, name)
+	}
 	return getent(ctx, "passwd", name, user.UnknownUserError(name))
 }
 
-// findGroup also accepts a group's ID, even if the group has no name.
+// findGroup reads digits as a group's ID, even if that has no name, unless it finds a group of that name. Without
+// cgo, it finds only a local one: no program asks a directory service for a group by such a name.
 func findGroup(ctx context.Context, name string) (account, error) {
 	if local := localGroups(func(g account) bool { return g.name == name }); len(local) > 0 {
 		return local[0], nil
@@ -50,6 +57,14 @@ func findGroup(ctx context.Context, name string) (account, error) {
 	}
 	if numeric, err := parseAccount(name, name); err == nil {
 		return numeric, nil
+	}
+	return findSystemGroup(ctx, name)
+}
+
+// findSystemGroup is [findSystemUser] for a group.
+func findSystemGroup(ctx context.Context, name string) (account, error) {
+	if isNumeric(name) { // getent would read it as an ID
+		return account{}, user.UnknownGroupError(name)
 	}
 	return getent(ctx, "group", name, user.UnknownGroupError(name))
 }
@@ -66,12 +81,7 @@ func userName(ctx context.Context, uid uint32) string {
 
 // groupName is [userName] for a group.
 func groupName(ctx context.Context, gid uint32) string {
-	id := strconv.FormatUint(uint64(gid), 10)
-	if g, err := user.LookupGroupId(id); err == nil {
-		return g.Name
-	}
-	a, _ := getent(ctx, "group", id, user.UnknownGroupError(id))
-	return a.name
+	return accounts.GroupName(ctx, strconv.FormatUint(uint64(gid), 10))
 }
 
 // userMember returns a user with the IDs of their groups. last is the previous result, if any.
@@ -79,55 +89,15 @@ func userMember(ctx context.Context, uid uint32, last member) (m member, err err
 	if m.name = userName(ctx, uid); m.name == "" {
 		return member{}, errors.New("the system knows no user with that ID")
 	}
-	if m.gids, err = groupIDs(ctx, m.name); err != nil {
+	if m.gids, err = accounts.GroupIDs(ctx, m.name); err != nil {
 		return member{}, err
 	}
 	m.local = localGroups(func(g account) bool { return slices.Contains(m.gids, g.id) })
-	// While the directory service is down, id(1) succeeds for a local user, and omits that service's
-	// groups. So the user has left such a group only if the group can still be looked up.
-	for _, gid := range last.gids {
-		if last.inLocalGroup(gid) {
-			continue
-		}
-		since, retained := last.retained[gid]
-		if !retained {
-			since = time.Now()
-		}
-		dropped := m.name == last.name && !slices.Contains(m.gids, gid)
-		if dropped && time.Since(since) < staleLookupTTL && groupName(ctx, gid) == "" {
-			if m.retained == nil {
-				m.retained = make(map[uint32]time.Time)
-			}
-			m.gids = append(m.gids, gid)
-			m.retained[gid] = since
-		}
-	}
+	m.isLocal = len(localUsers(func(u account) bool { return u.id == uid })) > 0
+	m.keepMissingGroups(ctx, last)
 	slices.Sort(m.gids)
 	m.gids = slices.Compact(m.gids)
 	return m, nil
-}
-
-// groupIDs returns the IDs of a user's groups, which takes one query of a directory service.
-func groupIDs(ctx context.Context, name string) (gids []uint32, err error) {
-	out, err := output(ctx, "id", "-G", "--", name)
-	ids := strings.Fields(out)
-	if errors.Is(err, exec.ErrNotFound) {
-		var u *user.User
-		if u, err = user.Lookup(name); err == nil {
-			ids, err = u.GroupIds()
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("id: %w", err)
-	}
-	for _, id := range ids {
-		group, err := parseAccount(id, "")
-		if err != nil {
-			return nil, fmt.Errorf("id: %w", err)
-		}
-		gids = append(gids, group.id)
-	}
-	return gids, nil
 }
 
 // namesReuse is how long the names of unchanged groups are reused, as a multiple of the time that
@@ -142,7 +112,7 @@ func withGroupNames(ctx context.Context, m, last member) (member, error) {
 	if same && (len(m.retained) > 0 || start.Before(last.reuseUntil)) {
 		return last, nil
 	}
-	out, err := output(ctx, "id", "-Gnz", "--", m.name)
+	out, err := accounts.Output(ctx, "id", "-Gnz", "--", m.name)
 	switch {
 	case err != nil && same: // names are missing, as in an outage
 		return last, nil
@@ -178,7 +148,7 @@ func getent(ctx context.Context, database, key string, notFound error) (account,
 	if isOption(key) {
 		return account{}, notFound
 	}
-	out, err := output(ctx, "getent", database, key)
+	out, err := accounts.Output(ctx, "getent", database, key)
 	const exitNotFound = 2 // getent(1)
 	switch exit := (*exec.ExitError)(nil); {
 	case errors.Is(err, exec.ErrNotFound), errors.As(err, &exit) && exit.ExitCode() == exitNotFound:
@@ -199,17 +169,4 @@ func parseRecord(database, out string) (account, error) {
 		return account{}, fmt.Errorf("getent %s printed no record", database)
 	}
 	return parseAccount(fields[2], fields[0])
-}
-
-// output returns the first MiB that a program prints. A group's list of members can be longer.
-func output(ctx context.Context, program string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, program, args...)
-	subprocess.OwnGroup(cmd)
-	out := &subprocess.Output{Limit: 1 << 20, Discard: true}
-	cmd.Stdout = out
-	err := cmd.Run()
-	if ctx.Err() != nil {
-		return "", errLookupTimeout
-	}
-	return string(out.Bytes()), err
 }

@@ -121,21 +121,20 @@ func TestABatchOfLocalUsersRunsNoProgram(t *testing.T) {
 	}
 }
 
-// Package user does not accept a uid as a name, so these keys reach the system's own getent.
 func TestABatchWithTheSystemsGetent(t *testing.T) {
-	keys := []string{"65534", "0", "65534"}
+	keys := []string{"nobody", "root", "nobody"}
 	want := make(map[string]account)
 	for _, key := range keys {
-		a, err := findUser(t.Context(), key)
+		a, err := findSystemUser(t.Context(), key)
 		if err != nil {
 			t.Fatal(err)
 		}
 		want[key] = a
 	}
-	if diff := cmp.Diff(want, findUsers(t.Context(), keys), cmp.AllowUnexported(account{})); diff != "" {
+	if diff := cmp.Diff(want, findSystemUsers(t.Context(), keys), cmp.AllowUnexported(account{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if found := findUsers(t.Context(), []string{"no-such-user", "0"}); len(found) > 0 {
-		t.Errorf("found %+v, although no record says that it belongs to the key 0", found)
+	if found := findUsers(t.Context(), []string{"no-such-user", "0", "65534"}); len(found) > 0 {
+		t.Errorf("found %+v, although nobody has these names", found)
 	}
 }

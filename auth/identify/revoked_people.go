@@ -144,6 +144,11 @@ func (r *RevokedPeople) indexUIDs() {
 				r.byUID[u.uid] = append(r.byUID[u.uid], r.ofUser(name)...)
 			}
 		}
+		if namesake := r.d.system.userNamesakes.get(u.name); namesake.err == nil {
+			for _, name := range slices.Compact([]string{u.name, namesake.name}) {
+				r.byUID[namesake.id] = append(r.byUID[namesake.id], r.ofUser(name)...)
+			}
+		}
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 // revokedUsers has the uids of revoked Unix users. A client that is matched by a numeric uid is served
 // without a lookup, so nothing else tells whose uid that is. It is safe for concurrent use.
 type revokedUsers struct {
-	ids nameCache
+	ids       nameCache
+	namesakes *namesakes
 
 	mu     sync.Mutex
 	recent map[string]*userLookup // by name; guarded by mu
@@ -30,11 +31,12 @@ func newRevokedUsers() *revokedUsers {
 			kind: "uid", find: findUserExactly, nameOf: userName,
 			inUse: func(uint32) bool { return false }, known: make(map[string]resolution),
 		},
-		recent: make(map[string]*userLookup),
+		namesakes: newUserNamesakes(func(uint32) bool { return false }),
+		recent:    make(map[string]*userLookup),
 	}
 }
 
-// findUserExactly accepts only the spelling by which people are named. getent also accepts a uid.
+// findUserExactly accepts only the spelling by which people are named.
 func findUserExactly(ctx context.Context, name string) (account, error) {
 	a, err := findUser(ctx, name)
 	if err == nil && a.name != name {
@@ -47,6 +49,7 @@ func findUserExactly(ctx context.Context, name string) (account, error) {
 // result at all yet.
 func (u *revokedUsers) start(names []string, changed func()) (pending []*userLookup) {
 	u.ids.forget(names)
+	u.namesakes.forget(names)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	maps.DeleteFunc(u.recent, func(_ string, l *userLookup) bool { return time.Since(l.began) > userInterval/2 })
@@ -72,7 +75,20 @@ func (u *revokedUsers) start(names []string, changed func()) (pending []*userLoo
 			changed()
 		}
 	}, func() { close(lookup.done) })
+	userLookupGuard.Go(func() { u.refreshNamesakes(due, changed) })
 	return pending
+}
+
+// refreshNamesakes calls changed if the uid of a namesake has changed. Nobody waits for it, because a local user must
+// be revoked at once during an outage.
+func (u *revokedUsers) refreshNamesakes(names []string, changed func()) {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	before := u.namesakes.version()
+	u.namesakes.refresh(ctx, names)
+	if u.namesakes.version() != before {
+		changed()
+	}
 }
 
 // ResolveUsers looks up the uids of the Unix users that a revoked name or its record covers, so that
@@ -130,7 +146,7 @@ func (r *RevokedPeople) ofUID(uid uint32) (revoked []string) {
 	if len(r.byUser) == 0 || !r.d.isUIDClient(uid) {
 		return nil
 	}
-	for _, name := range r.d.system.revoked.ids.namesOf(uid) {
+	for _, name := range slices.Concat(r.d.system.revoked.ids.namesOf(uid), r.d.system.revoked.namesakes.namesOf(uid)) {
 		revoked = append(revoked, r.byUser[name]...)
 	}
 	return revoked

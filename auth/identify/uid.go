@@ -3,6 +3,7 @@ package identify
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -37,7 +38,10 @@ func (u *uidEntry) clients(d *Directory) (all []string, name func(*People) strin
 	if e := d.uids[u.uid]; e != nil {
 		all = append(all, e.client)
 	}
-	return append(all, d.clientsOfGroups(u.uid, m)...), func(*People) string { return m.name }
+	if match, is := d.uidsAsNames[u.uid]; is { // it may be this user's client, whose requests they must not approve
+		all = append(all, match.client)
+	}
+	return slices.Concat(all, d.clientsOfGroups(u.uid, m), d.clientsOfLostGroups(u.uid, m)), func(*People) string { return m.name }
 }
 
 func unknownUID(uid uint32) *Refusal {
@@ -61,6 +65,9 @@ func uidUnknown(p *Peer, message string) *Refusal {
 // uidCredential returns the peer's user ID as a credential, or nil if that ID belongs to no client. It
 // returns an error if the lookup has failed.
 func (d *Directory) uidCredential(ctx context.Context, uid uint32) (*uidEntry, error) {
+	if _, is := d.uidsAsNames[uid]; is {
+		return &uidEntry{uid: uid}, nil // for the refusal of subjectOfUID
+	}
 	entry := d.uids[uid]
 	switch {
 	case entry != nil && d.people[entry.client] == nil:
@@ -80,7 +87,7 @@ func (d *Directory) uidCredential(ctx context.Context, uid uint32) (*uidEntry, e
 	if err != nil {
 		return nil, err
 	}
-	if entry == nil && len(d.clientsOfGroups(uid, m)) == 0 {
+	if entry == nil && len(d.clientsOfGroups(uid, m))+len(d.clientsOfLostGroups(uid, m)) == 0 {
 		return nil, nil
 	}
 	return &uidEntry{uid: uid}, nil
@@ -95,6 +102,9 @@ func (d *Directory) excludedFromGroups(uid uint32) bool {
 // subjectOfUID returns to whom a user ID belongs, as far as that is known without another
 // lookup.
 func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal) {
+	if _, is := d.uidsAsNames[uid]; is {
+		return subject{}, uidAsName(uid)
+	}
 	client := ""
 	if e := d.uids[uid]; e != nil && !d.skips(e.client, purpose) {
 		client = e.client
@@ -111,6 +121,9 @@ func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal)
 		if client, unique = d.first(d.clientsOfGroups(uid, m), purpose); !unique {
 			return subject{}, refuse(ReasonConflict, "the groups of the user match two clients; ask an administrator to correct the matches")
 		}
+		if refusal := d.checkLostGroups(uid, m, client, purpose); refusal != nil {
+			return subject{}, refusal
+		}
 	}
 	if client == "" {
 		return subject{}, unknownUID(uid)
@@ -122,11 +135,16 @@ func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal)
 }
 
 // clientsOfGroups returns the clients that a user's groups match.
-func (d *Directory) clientsOfGroups(uid uint32, m member) (all []string) {
+func (d *Directory) clientsOfGroups(uid uint32, m member) []string {
 	if len(d.unixGroups) == 0 || d.excludedFromGroups(uid) {
 		return nil
 	}
-	for _, group := range d.system.groups.namesOf(m.gids...) {
+	return d.clientsNamed(d.groupsOf(m.gids))
+}
+
+// clientsNamed returns the clients that match the names of groups.
+func (d *Directory) clientsNamed(groups []string) (all []string) {
+	for _, group := range groups {
 		if client := d.unixGroups[group]; client != "" {
 			all = append(all, client)
 		}

@@ -17,6 +17,8 @@ type member struct {
 	gids     []uint32             // sorted
 	local    []account            // the user's groups that are in [groupFile]
 	retained map[uint32]time.Time // the gids that the system no longer knows, and since when
+	lost     []uint32             // a local user's gids that were retained for too long, and are no longer in gids
+	isLocal  bool                 // the user is in [userFile]
 	since    time.Time            // when the user was first found with this name and these groups
 
 	// These are set only by [withGroupNames].
@@ -33,6 +35,7 @@ type memberships struct {
 
 	mu      sync.Mutex
 	known   map[uint32]*membership // guarded by mu
+	expired map[uint32]member      // for each local user, [member.afterExpiry] of the last result; guarded by mu
 	changes uint64                 // how often a known user's name or groups have changed; guarded by mu
 	room    int                    // the size of known at which prune runs again; guarded by mu
 }
@@ -72,7 +75,8 @@ func (k *membership) failed() bool {
 
 func newMemberships(look func(context.Context, uint32, member) (member, error), timeout time.Duration) *memberships {
 	return &memberships{
-		look: look, timeout: timeout, slots: make(chan struct{}, maxParallelLookups), known: make(map[uint32]*membership),
+		look: look, timeout: timeout, slots: make(chan struct{}, maxParallelLookups),
+		known: make(map[uint32]*membership), expired: make(map[uint32]member),
 	}
 }
 
@@ -176,6 +180,9 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	defer cancel()
 	m.mu.Lock()
 	last := k.member
+	if k.seen.IsZero() {
+		last = m.expired[uid]
+	}
 	m.mu.Unlock()
 	var current member
 	err := guard.ErrPanicked
@@ -194,6 +201,10 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	case err == nil:
 		k.member = current
 		k.seen = time.Now()
+		delete(m.expired, uid)
+		if current.isLocal {
+			m.expired[uid] = current.afterExpiry()
+		}
 	case time.Since(k.seen) > staleLookupTTL:
 		k.member = member{}
 		k.seen = time.Time{}

@@ -38,6 +38,7 @@ type resolution struct {
 	notFound time.Time // when the last lookup with the result "not found" began
 	seen     time.Time // the last time that the system knew the name; zero if the name is unresolved
 	err      error     // why the name is unresolved
+	expired  *account  // what an unresolved name last referred to, if an outage may hide it; otherwise nil
 }
 
 // failed reports whether a lookup has left the name unresolved, or has not found it since it was last seen.
@@ -68,6 +69,19 @@ func (c *nameCache) namesOf(ids ...uint32) (names []string) {
 	return names
 }
 
+// lastNamesOf is like namesOf, and includes the names that had one of the IDs until they expired.
+func (c *nameCache) lastNamesOf(ids []uint32) []string {
+	names := c.namesOf(ids...)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, r := range c.known {
+		if r.expired != nil && slices.Contains(ids, r.expired.id) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // all returns the names that have been looked up.
 func (c *nameCache) all() []string {
 	c.mu.Lock()
@@ -84,7 +98,11 @@ func (c *nameCache) version() uint64 {
 // refresh looks up the names, for at most batchTimeout and lookupTimeout together.
 func (c *nameCache) refresh(ctx context.Context, names []string) {
 	asked := time.Now()
-	found := c.lookAll(ctx, names)
+	c.store(names, c.lookAll(ctx, names), asked)
+}
+
+// store saves the results of the lookups of names that began at asked.
+func (c *nameCache) store(names []string, found []resolution, asked time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, name := range names {
@@ -108,30 +126,34 @@ func (c *nameCache) refresh(ctx context.Context, names []string) {
 // lookAll returns a resolution for each name. Only a name's own lookup can make it unresolved.
 func (c *nameCache) lookAll(ctx context.Context, names []string) []resolution {
 	batched := c.findInBatches(ctx, names)
-	found := make([]resolution, len(names))
+	found := unfinishedLookups(len(names))
 	var left []int // indexes of names
 	for i, name := range names {
 		if a, ok := batched[name]; ok {
 			found[i] = resolution{account: a, seen: time.Now()}
 			continue
 		}
-		found[i].err = guard.ErrPanicked
 		left = append(left, i)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	inParallel(len(left), func(n int) {
 		i := left[n]
-		found[i] = c.look(ctx, names[i])
+		start := time.Now()
+		a, err := c.find(ctx, names[i])
+		found[i] = c.resolve(ctx, names[i], start, a, err)
 	})
 	return found
 }
 
-// look looks up one name. If that fails, the name keeps its ID for staleLookupTTL, unless the ID now
-// belongs to another name, or the name was a local group's.
-func (c *nameCache) look(ctx context.Context, name string) resolution {
-	start := time.Now()
-	a, err := c.find(ctx, name)
+// unfinishedLookups returns the results that count for lookups that panic.
+func unfinishedLookups(n int) []resolution {
+	return slices.Repeat([]resolution{{err: guard.ErrPanicked}}, n)
+}
+
+// resolve returns a name's resolution after a lookup that began at start. If that has failed, the name keeps its ID
+// for staleLookupTTL, unless the ID now belongs to another name, or the name was a local group's.
+func (c *nameCache) resolve(ctx context.Context, name string, start time.Time, a account, err error) resolution {
 	if err == nil {
 		return resolution{account: a, seen: time.Now()}
 	}
@@ -139,14 +161,19 @@ func (c *nameCache) look(ctx context.Context, name string) resolution {
 	if isNotFound(err) {
 		last.notFound = start
 	}
-	if last.err == nil && !last.local && (time.Since(last.seen) <= staleLookupTTL || c.inUse(last.id)) {
-		other := c.nameOf(ctx, last.id)
-		if other == "" || strings.EqualFold(other, last.name) {
-			return last
-		}
-		err = fmt.Errorf("%w, and the %s now belongs to %s", err, c.kind, other)
+	unresolved := resolution{notFound: last.notFound, err: err, expired: last.expired}
+	if last.err != nil || last.local {
+		return unresolved
 	}
-	return resolution{notFound: last.notFound, err: err}
+	if time.Since(last.seen) > staleLookupTTL && !c.inUse(last.id) {
+		unresolved.expired = &last.account
+		return unresolved
+	}
+	if other := c.nameOf(ctx, last.id); other != "" && !strings.EqualFold(other, last.name) {
+		unresolved.err = fmt.Errorf("%w, and the %s now belongs to %s", err, c.kind, other)
+		return unresolved
+	}
+	return last
 }
 
 // forget drops the cached names that are not among the given ones. A name that was looked up recently

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -36,6 +35,8 @@ type Users struct {
 	named         *memberships // callers whose groups are passed to a cluster, with the groups' names
 	revoked       *revokedUsers
 
+	userNamesakes, groupNamesakes *namesakes
+
 	mu        sync.Mutex
 	refreshed func() // see [Users.Follow]; guarded by mu
 
@@ -55,6 +56,8 @@ func NewUsers() *Users {
 	}
 	u.users.inUse = u.members.hasStaleUser
 	u.groups.inUse = u.members.hasStaleGroup
+	u.userNamesakes = newUserNamesakes(u.users.inUse)
+	u.groupNamesakes = newGroupNamesakes(u.groups.inUse)
 	u.named = newMemberships(func(ctx context.Context, uid uint32, last member) (member, error) {
 		m, err := u.members.of(ctx, uid)
 		if err != nil {
@@ -78,8 +81,10 @@ func (u *Users) Refresh(ctx context.Context, names []string) { u.users.refresh(c
 // unixNames are names of users and groups, spelled as in the configuration.
 type unixNames struct{ users, groups []string }
 
-func (u *Users) refresh(ctx context.Context, names unixNames) {
+// refresh looks up names, and meanwhile the namesakes of ofNamesakes, for which it waits at most namesakeTimeout.
+func (u *Users) refresh(ctx context.Context, names, ofNamesakes unixNames, namesakeTimeout time.Duration) {
 	var work sync.WaitGroup
+	userLookupGuard.GoIn(&work, func() { u.refreshNamesakes(ctx, ofNamesakes, namesakeTimeout) })
 	if len(names.groups) > 0 {
 		userLookupGuard.GoIn(&work, func() { u.groups.refresh(ctx, names.groups) })
 	}
@@ -87,8 +92,10 @@ func (u *Users) refresh(ctx context.Context, names unixNames) {
 	work.Wait()
 }
 
-// version changes when a group's ID changes, or a recent caller's name or groups.
-func (u *Users) version() uint64 { return u.groups.version() + u.members.version() + u.named.version() }
+// version changes when the ID of a group or a namesake changes, or a recent caller's name or groups.
+func (u *Users) version() uint64 {
+	return u.groups.version() + u.userNamesakes.version() + u.groupNamesakes.version() + u.members.version() + u.named.version()
+}
 
 // Follow looks up the users and groups of the current Directory every 30 seconds, and then the recent
 // callers, until ctx ends. It calls refreshed whenever [Directory.Renewed] may have changes. A request that forces
@@ -120,7 +127,9 @@ func (u *Users) follow(ctx context.Context, configured func() unixNames, refresh
 		names := configured()
 		u.users.forget(names.users)
 		u.groups.forget(names.groups)
-		u.refresh(ctx, names)
+		u.userNamesakes.forget(names.users)
+		u.groupNamesakes.forget(names.groups)
+		u.refresh(ctx, names, names, lookupTimeout)
 		if ctx.Err() != nil { // the lookups were canceled
 			return
 		}
@@ -146,8 +155,6 @@ func (d *Directory) Spellings(ctx context.Context, name string) ([]string, error
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case a.name != name && strings.Trim(name, "+0123456789") == "": // getent has read the name as a numeric ID
-		return nil, nil
 	}
 	return append([]string{cmp.Or(d.system.users.nameOf(ctx, a.id), a.name)}, d.system.users.namesOf(a.id)...), nil
 }

@@ -31,6 +31,16 @@ func unixNamesOf(clients []Client) unixNames {
 	return unixNames{slices.Compact(users), slices.Compact(groups)}
 }
 
+// indexUnixNames computes what depends on the last lookups of names, after the matches' own uids are in d.uids.
+func (d *Directory) indexUnixNames() {
+	d.unresolved = d.findUnresolved()
+	d.localGroups = slices.DeleteFunc(slices.Sorted(maps.Keys(d.unixGroups)), func(name string) bool {
+		return !d.system.groups.get(name).local
+	})
+	d.addUserNamesakes()
+	d.uidsAsNames = d.findUIDsAsNames()
+}
+
 // findUnresolved returns the names that have no ID.
 func (d *Directory) findUnresolved() (names unixNames) {
 	for _, u := range d.users {
@@ -61,10 +71,15 @@ func (d *Directory) Absent() (all []string) {
 	// The released signature returns only text, so kuberelay users add selects its warnings by the quoted
 	// name. TestAddingAUserWarnsOnlyAboutThatUsersAccount in package setup pins both sides.
 	for _, u := range d.users {
-		if u.absent != nil {
-			all = append(all, fmt.Sprintf("client %q cannot be authenticated by unixUser %q until this system knows the user: %v",
-				u.client, u.name, u.absent))
+		if u.absent == nil {
+			continue
 		}
+		warning := fmt.Sprintf("client %q cannot be authenticated by unixUser %q until this system knows the user: %v",
+			u.client, u.name, u.absent)
+		if uid, numeric := numberIn(u.name); numeric && d.uids[uid] == nil {
+			warning += "; digits are a name too, and whoever has that user ID is refused: " + adviceOnNumericName(uid)
+		}
+		all = append(all, warning)
 	}
 	for _, name := range d.unresolved.groups {
 		if err := d.system.groups.get(name).err; err != nil {
@@ -92,7 +107,7 @@ func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
 	}
 	version := users.version()
 	if version != d.version {
-		changes = append(changes, "a group has another ID, or users who have called lately have another name or other groups")
+		changes = append(changes, "a group or a directory's namesake of a local user has another ID, or users who have called lately have another name or other groups")
 	}
 	if len(changes) == 0 {
 		return d, nil
@@ -100,7 +115,6 @@ func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
 	renewed := *d
 	renewed.version = version
 	renewed.users = current
-	renewed.unresolved = renewed.findUnresolved()
 	renewed.uids = make(map[uint32]*uidEntry, len(d.uids))
 	for uid, client := range d.numbers {
 		renewed.uids[uid] = &uidEntry{client: client, uid: uid}
@@ -122,5 +136,6 @@ func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
 	for uid := range disputed {
 		delete(renewed.uids, uid)
 	}
+	renewed.indexUnixNames()
 	return &renewed, changes
 }

@@ -51,11 +51,11 @@ func (d *Directory) checkNames(uid uint32, m member) error {
 			return fmt.Errorf("unixGroup %q: %w", name, r.err)
 		}
 	}
-	return nil
+	return d.checkNamesakes(uid, m)
 }
 
-// retry schedules a new lookup of the names, and returns a channel that is closed when it has finished.
-// One retry runs at a time, and all callers who arrive meanwhile share the next.
+// retry schedules a new lookup of the names and of all namesakes, and returns a channel that is closed when it has
+// finished. One retry runs at a time, and all callers who arrive meanwhile share the next.
 func (u *Users) retry(names unixNames) <-chan struct{} {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -73,7 +73,7 @@ func (u *Users) retry(names unixNames) <-chan struct{} {
 		}
 		time.Sleep(time.Until(due))
 		refreshed := u.beginRetry(done)
-		u.refresh(context.Background(), names)
+		u.refresh(context.Background(), names, unixNames{u.users.all(), u.groups.all()}, lookupTimeout)
 		if refreshed != nil {
 			refreshed()
 		}

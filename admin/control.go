@@ -16,7 +16,7 @@ import (
 
 // ControlOptions configures a [Control].
 type ControlOptions struct {
-	Options    // as for the admin server, except that Source is not used
+	Options    // as for the admin server, except that Source and InControlGroup are not used
 	Operations Operations
 
 	// Intended writes an audit event ahead of an operation. It is called before permissions are
@@ -71,7 +71,7 @@ func NewControl(o ControlOptions) (*Control, error) {
 	if o.Scrub == nil {
 		o.Scrub = secret.Scrub
 	}
-	p, err := newPages(o.Options)
+	p, err := newPages(o.Options, func(context.Context) bool { return true })
 	if err != nil {
 		return nil, err
 	}

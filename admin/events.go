@@ -39,6 +39,10 @@ type Event struct {
 	Upstream string    `json:"upstream,omitempty"`
 	Client   string    `json:"client,omitempty"`
 	Text     string    `json:"text"` // a sentence for operators, which does not repeat the other fields
+
+	// WithoutReason replaces Text for those who are not operators. It must be set if Text contains the reason that
+	// somebody has given for a revocation or an access request.
+	WithoutReason string `json:"-"`
 }
 
 // Events keeps the latest 200 events. The zero value is ready to use; a nil
@@ -59,6 +63,7 @@ func (e *Events) Add(event Event) {
 		event.At = time.Now()
 	}
 	event.Text = message.Cut(event.Text, maxEventText)
+	event.WithoutReason = message.Cut(event.WithoutReason, maxEventText)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.ring) < maxEvents {

@@ -17,7 +17,7 @@ type GrantStatus struct {
 	Client     string    `json:"client"`  // the client, or CLIENT/PERSON
 	Cluster    string    `json:"cluster"`
 	Policy     string    `json:"policy"`
-	Reason     string    `json:"reason"`
+	Reason     string    `json:"reason"` // empty unless the caller is an operator
 	Since      time.Time `json:"since,omitzero"`
 	Until      time.Time `json:"until,omitzero"` // when the access ends, or when a pending request expires
 	For        string    `json:"for,omitempty"`  // the requested duration; absent once it is in effect

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,12 +18,13 @@ const maxScrapes = 4
 
 // pages serves the read-only endpoints that the admin address and the control socket share.
 type pages struct {
-	options  Options
-	errorLog *log.Logger
-	more     string // additional lines for the list of pages
+	options    Options
+	errorLog   *log.Logger
+	more       string                     // additional lines for the list of pages
+	isOperator func(context.Context) bool // whether a request gets the whole status
 }
 
-func newPages(o Options) (*pages, error) {
+func newPages(o Options, isOperator func(context.Context) bool) (*pages, error) {
 	if o.Status == nil || o.Ready == nil || o.Registry == nil {
 		return nil, errors.New("admin server: Status, Ready and Registry are required")
 	}
@@ -30,7 +32,7 @@ func newPages(o Options) (*pages, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin server: %w", err)
 	}
-	return &pages{options: o, errorLog: errorLog}, nil
+	return &pages{options: o, errorLog: errorLog, isOperator: isOperator}, nil
 }
 
 // handler serves the pages. The caller adds the checks of [guard].
@@ -100,7 +102,11 @@ func (o Options) ready(clusters []string) error {
 }
 
 func (s *pages) status(w http.ResponseWriter, r *http.Request) {
-	body, err := json.MarshalIndent(s.options.Status().tidy(), "", "  ")
+	status := s.options.Status().tidy()
+	if redacted := status.redact(); redacted.Redacted && !s.isOperator(r.Context()) {
+		status = redacted
+	}
+	body, err := json.MarshalIndent(status, "", "  ")
 	if err != nil {
 		refuse(w, http.StatusInternalServerError, metav1.StatusReasonInternalError, "Encode", "encode status: "+err.Error())
 		return

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/net/peercred"
 	"github.com/kuberelay/kuberelay/internal/net/proxyheader"
 	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -34,7 +35,8 @@ const (
 // Config configures the admin server and the control socket.
 type Config struct {
 	// Address is the host:port for the status page, metrics and health endpoints. Port 0 picks a
-	// free port, and an empty value disables the server. There is no authentication, so use a
+	// free port, and an empty value disables the server. Only operators on this machine see reasons
+	// and exec sessions there. Anyone else who reaches it sees the rest, including user names, so use a
 	// loopback or internal address.
 	Address string `yaml:"address"`
 
@@ -91,6 +93,11 @@ type Options struct {
 	// ClusterReady is like Ready, but checks only the host and one cluster. It returns a
 	// [*NotFoundError] for an unknown cluster. If ClusterReady is nil, Ready is used instead.
 	ClusterReady func(name string) error
+
+	// InControlGroup reports whether a local user is in the control socket's group. Only its members, root
+	// and the user of this process get a status that is not [Status.Redacted]. It is nil for a proxy, whose
+	// status has nothing to hide.
+	InControlGroup func(ctx context.Context, uid uint32) bool
 }
 
 // Server is the admin server. Make one with [New], then Start it once.
@@ -98,7 +105,8 @@ type Server struct {
 	address string
 	options Options
 	http    *http.Server
-	limiter *connlimit.Limiter // bounds connections, and closes idle ones to make room
+	limiter *connlimit.Limiter           // bounds connections, and closes idle ones to make room
+	peerOf  func(net.Conn) peercred.Peer // tests replace it
 
 	mu       sync.Mutex
 	listener net.Listener  // guarded by mu; nil before Start
@@ -120,7 +128,7 @@ func New(cfg Config, o Options) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", o.Source, err)
 	}
-	p, err := newPages(o)
+	p, err := newPages(o, o.isOperator)
 	if err != nil {
 		return nil, err
 	}
@@ -129,11 +137,11 @@ func New(cfg Config, o Options) (*Server, error) {
 		o.Log.Warn("cannot determine this machine's host name: the admin server rejects requests for that name", zap.Error(err))
 	}
 	names := namesOf(cfg.Address, hostname, cfg.Hosts)
-	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), limiter: connlimit.New(maxConnections, nil)}
+	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), limiter: connlimit.New(maxConnections, nil), peerOf: peercred.Of}
 	counted := s.limiter.Handler(guard(names, o, p.handler()), http.HandlerFunc(serveBusy))
 	s.http = newHTTP(new(responseBuffer).handler(counted), p.errorLog)
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return s.limiter.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
+		return s.limiter.Enter(withCaller(ctx, c, s.peerOf), c, connlimit.Host(c.RemoteAddr()))
 	}
 	return s, nil
 }

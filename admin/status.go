@@ -41,9 +41,11 @@ type Status struct {
 	Audit        *AuditStatus       `json:"audit,omitempty"`        // absent without an audit log
 	StateLost    string             `json:"stateLost,omitempty"`    // why revocations may be lost, and what to do
 	WebhookError string             `json:"webhookError,omitempty"` // why the webhook has not accepted the latest notification
-	Shells       []ShellStatus      `json:"shells,omitempty"`       // running exec sessions: at most 1000, the oldest first
+	Shells       []ShellStatus      `json:"shells,omitempty"`       // running exec sessions: at most 1000, the oldest first; only for operators
 	ShellsTotal  int                `json:"shellsTotal,omitempty"`  // including those that are not listed
 	Recording    *RecordingStatus   `json:"recording,omitempty"`    // absent without recording.directory
+
+	Redacted bool `json:"redacted,omitempty"` // reasons or exec sessions are left out, because the caller of the admin address is not known to be an operator
 
 	// Suspended access has a list of its own, because earlier releases would show it as active in Grants.
 

@@ -8,8 +8,8 @@ import (
 // maxShells bounds the status document.
 const maxShells = 1000
 
-// ShellStatus is a running exec or attach session on a shared listener. Anyone who can reach the admin
-// address can read it, so it includes neither the command line nor any content.
+// ShellStatus is a running exec or attach session on a shared listener. Reading it is not audited, so
+// it includes neither the command line nor any content.
 type ShellStatus struct {
 	ID        string    `json:"id"` // its Audit-Id
 	Client    string    `json:"client"`

@@ -61,6 +61,15 @@ func TestStatusSummarizesALongRecord(t *testing.T) {
 	}
 }
 
+func TestStatusSaysWhatIsHidden(t *testing.T) {
+	got := statusTable(admin.Status{ShellsTotal: 2, Redacted: true}, time.Now(), false)
+	for _, want := range []string{"Reasons and exec sessions are hidden: only operators", "(2 hidden)"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the table lacks %q:\n%s", want, got)
+		}
+	}
+}
+
 func TestStatusCountsExecSessionsThatItDoesNotList(t *testing.T) {
 	s := admin.Status{Shells: make([]admin.ShellStatus, 1000), ShellsTotal: 1500}
 	for wide, want := range map[bool]string{false: "(1500 exec sessions; -o wide lists 980 more)", true: "(500 more)"} {

@@ -38,6 +38,8 @@ func sessionRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 		})
 	}
 	switch unlisted := s.ShellsTotal - len(rows); {
+	case s.Redacted && unlisted > 0:
+		return [][]any{{fmt.Sprintf("(%d hidden)", unlisted)}}
 	case unlisted <= 0:
 		return summarized(rows, "exec sessions", all)
 	case all || len(rows) <= summaryRows:

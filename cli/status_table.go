@@ -38,6 +38,9 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		fmt.Fprintf(&b, "configuration %s, loaded %s ago\n", message.OneLine(c.File), age(c.LoadedAt, now))
 	}
 	writeRecording(&b, s.Recording)
+	if s.Redacted {
+		b.WriteString("Reasons and exec sessions are hidden: only operators on that host see them. Use its control socket.\n")
+	}
 	for _, c := range s.Clusters {
 		if c.Ready && c.Outage != "" { // otherwise a problem says the same
 			fmt.Fprintf(&b, "Requests for cluster %s are failing: %s.\n", message.OneLine(c.Name), message.OneLine(c.Outage))

@@ -8,6 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/daemon/socketgroup"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 )
@@ -49,7 +50,11 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	d.status.connect()
 	d.metrics.Host(d.hostState)
 	if cfg.Admin.Address != "" {
-		if d.operators.admin, err = admin.New(cfg.Admin, d.adminOptions()); err != nil {
+		o := d.adminOptions()
+		if socket := cfg.Admin.ControlSocket; socket != "" || d.options.ConfigFile != "" {
+			o.InControlGroup = socketgroup.New(d.life.ctx, socket, o.Log).Has
+		}
+		if d.operators.admin, err = admin.New(cfg.Admin, o); err != nil {
 			return err
 		}
 	}

@@ -36,6 +36,7 @@ export function draw(s, now) {
   fill($('about'), `${s.version}, up ${words.span(s.uptimeSeconds)}`);
   fill($('totals'), `In flight: ${words.plural(s.inFlight.requests, 'request')}, ${words.plural(s.inFlight.watches, 'watch').replace('watchs', 'watches')}, ` +
     `${words.plural(s.inFlight.logs, 'log follow')}, ${words.plural(s.inFlight.upgrades, 'upgrade')}`);
+  $('redacted').hidden = !s.redacted;
   document.title = `${level.sign} ${v.text} – kuberelay${s.node ? ' ' + s.node : ''}`;
   const reach = routes(s);
   graphs(s.traffic);
@@ -151,7 +152,8 @@ function shells(s, now) {
   list('shells', 'Running exec sessions', ['Client', 'Cluster', 'Pod', 'Began', 'Recording', 'ID'],
     running.map(h => [h.id, { cls: 'id', text: h.person ? `${h.client}/${h.person}` : h.client }, h.cluster, [{ text: `${h.namespace}/${h.pod}` }, small(h.container)],
       ago(h.since, now, ' ago'), h.recorded ? label('good', '●', 'recorded') : 'not recorded', { tag: 'code', text: h.id.slice(0, 13) }]),
-    [rest > 0 && `${words.plural(rest, 'other session')} not listed.`, r && running.length === 0 && 'None is running.',
+    [rest > 0 && (s.redacted ? `${words.plural(rest, 'session')} running, shown only to operators.` : `${words.plural(rest, 'other session')} not listed.`),
+      r && running.length === 0 && rest <= 0 && 'None is running.',
       r && `Recordings in ${r.directory}: ${words.bytes(r.bytes)}${r.maxBytes ? ` of ${words.bytes(r.maxBytes)}` : ''}` +
         `${r.freeBytes >= 0 ? `, ${words.bytes(r.freeBytes)} free on the disk` : ''}.`,
     ].filter(Boolean).join(' '));
@@ -162,7 +164,7 @@ function grants(s, now) {
     [...s.grants, ...s.suspendedGrants ?? []].map(g => [g.request, { cls: 'id', text: g.client }, g.cluster || '–', g.policy || '–',
       g.for ? [label('warn', '?', 'waits'), small(`for ${g.for}, ${(g.approvedBy ?? []).length} of ${words.plural(g.approvals, 'approval')}`)]
         : [g.suspended ? label('warn', '‖', 'suspended') : label('good', '✓', 'granted'), ' ', { tag: 'time', text: `${words.span((Date.parse(g.until) - now) / 1000)} left`, attrs: { datetime: g.until, title: g.until } }],
-      (g.approvedBy ?? []).join(', ') || '–', g.reason, { tag: 'code', text: g.request }]));
+      (g.approvedBy ?? []).join(', ') || '–', s.redacted ? small('hidden') : g.reason, { tag: 'code', text: g.request }]));
 }
 
 function issuers(s, now) {

@@ -37,3 +37,18 @@ func TestThePageSaysWhoIsInWhichPod(t *testing.T) {
 		}
 	}
 }
+
+func TestThePageSaysWhatIsHidden(t *testing.T) {
+	s := withShells(calm())
+	s.Shells = nil
+	s.ShellsTotal = 2
+	s.Redacted = true
+	p := chromium.open(t, startRelay(t, s).base, desk)
+	p.await(shown)
+	if got := p.text("#shells"); !strings.Contains(got, "2 sessions running, shown only to operators.") || strings.Contains(got, "None") {
+		t.Errorf("#shells has %q", got)
+	}
+	if got := p.text("#main"); !strings.Contains(got, "Reasons and exec sessions are hidden") {
+		t.Errorf("#main has %q", got)
+	}
+}

@@ -28,6 +28,9 @@ func listFields(w io.Writer, c *comments, t reflect.Type, indent string) {
 	var items strings.Builder
 	for f := range t.Fields() {
 		name := jsonName(f)
+		if name == "-" {
+			continue
+		}
 		inner := f.Type
 		if inner.Kind() == reflect.Slice {
 			name += "[]"

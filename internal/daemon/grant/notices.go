@@ -69,7 +69,12 @@ func aboutStep(g Grant) []zap.Field {
 
 // report makes a step known to the operators of this host.
 func (s *Service) report(g Grant) {
-	s.o.Event(admin.Event{Kind: admin.EventGrant, Cluster: g.Cluster, Client: g.Client, Text: s.textOf(g)})
+	event := admin.Event{Kind: admin.EventGrant, Cluster: g.Cluster, Client: g.Client, Text: s.textOf(g)}
+	if g.State == Pending || g.State == Active {
+		event.WithoutReason = event.Text
+		event.Text += ": " + g.Reason
+	}
+	s.o.Event(event)
 	writeAudit(s.o.Access.Load().Audit, g)
 	s.o.Log.Info("access request", aboutStep(g)...)
 }
@@ -91,17 +96,18 @@ func (s *Service) sendNotice(g Grant) {
 	s.o.Notify(n)
 }
 
+// textOf describes a step, without the reason of the request.
 func (s *Service) textOf(g Grant) string {
 	access := cmp.Or(g.Policy, "the access of request "+g.ID)
 	switch g.State {
 	case Pending:
-		return fmt.Sprintf("requests %s for %s: %s", g.Policy, message.Duration(g.Wanted), g.Reason)
+		return fmt.Sprintf("requests %s for %s", g.Policy, message.Duration(g.Wanted))
 	case Active:
 		by := "without approval"
 		if len(g.ApprovedBy) > 0 {
 			by = "approved by " + strings.Join(g.ApprovedBy, ", ")
 		}
-		return fmt.Sprintf("has %s until %s, %s: %s", g.Policy, g.Until.UTC().Format(time.RFC3339), by, g.Reason)
+		return fmt.Sprintf("has %s until %s, %s", g.Policy, g.Until.UTC().Format(time.RFC3339), by)
 	case Suspended:
 		return fmt.Sprintf("%s is suspended while the configuration does not permit it; to end it, run kuberelay deny %s",
 			access, g.ID)

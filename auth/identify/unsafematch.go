@@ -23,13 +23,16 @@ type publicIssuer struct {
 var (
 	exact     = lazyregexp.New(`^[^*]+$`)
 	ownerPath = lazyregexp.New(`^[^*/]+(/|$)`)
+	// GitHub's subject is a list of keys and values in an order that the owner chooses. A colon in a value is escaped.
+	githubSubject = lazyregexp.New(`^([^*:]+:[^*:]+:)*((repo|repository):[^*/:]+/|repo:[^*/:@]+@|` +
+		`(repository_id|repository_owner|repository_owner_id|enterprise|enterprise_id):[^*:]+(:|$))`)
 )
 
 var publicIssuers = map[string]publicIssuer{
 	// job_workflow_ref and actor do not restrict the owner: a stranger's repository can call
 	// your workflow, or react to your comment.
 	"https://token.actions.githubusercontent.com": {map[string]*lazyregexp.Regexp{
-		"sub":        lazyregexp.New(`^(repo|repository):[^*/:]+/|^repo:[^*/:@]+@|^(repository_id|repository_owner|repository_owner_id|enterprise|enterprise_id):[^*:]+(:|$)`),
+		"sub":        githubSubject,
 		"repository": ownerPath, "workflow_ref": ownerPath,
 		"repository_id": exact, "repository_owner": exact, "repository_owner_id": exact,
 		"enterprise": exact, "enterprise_id": exact,

@@ -70,17 +70,23 @@ func (t templatesBySource) collidingClients(n userTemplate) (clients []int) {
 	return clients
 }
 
+// nameSource returns where the ID tokens of a client's people have their names.
+func (c *Client) nameSource(issuers []identify.IssuerConfig) nameSource {
+	source := nameSource{claim: cmp.Or(c.People.Claim, "sub")}
+	for i := range c.Match {
+		if c.Match[i].OIDC != nil {
+			source.issuer = c.Match[i].OIDC.Settings(issuers).URL // all of the client's matches have the same issuer
+		}
+	}
+	return source
+}
+
 // userTemplates returns a template for each grant that derives the impersonated user from an OIDC claim.
 func (c *Client) userTemplates(index int, issuers []identify.IssuerConfig) (all []userTemplate) {
 	if c.People == nil {
 		return nil
 	}
-	n := userTemplate{client: index, source: nameSource{claim: cmp.Or(c.People.Claim, "sub")}}
-	for i := range c.Match {
-		if c.Match[i].OIDC != nil {
-			n.source.issuer = c.Match[i].OIDC.Settings(issuers).URL // all of the client's matches have the same issuer
-		}
-	}
+	n := userTemplate{client: index, source: c.nameSource(issuers)}
 	for i := range c.Grants {
 		var named bool
 		n.cluster = c.Grants[i].Cluster

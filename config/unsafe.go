@@ -39,7 +39,9 @@ func (u *unsafeSettings) addIfEmpty(field string, empty bool, effect string) boo
 func (c *Configuration) markUnsafe(document *strictyaml.Document, file string) {
 	u := &unsafeSettings{document: document, file: file}
 	withoutContext := make(map[string]bool) // by the credential's name
+	callers := make(map[string]bool)        // these make a client nobody but itself
 	for i := range c.Credentials {
+		callers[c.Credentials[i].Name] = c.Credentials[i].Caller
 		if k := c.Credentials[i].Kubeconfig; k != nil {
 			withoutContext[c.Credentials[i].Name] = u.addIfEmpty(fmt.Sprintf("credentials[%d].kubeconfig.context", i), k.Context == "",
 				"the current-context decides who the user is, and the credential's grants without impersonation are refused")
@@ -54,7 +56,7 @@ func (c *Configuration) markUnsafe(document *strictyaml.Document, file string) {
 		}
 		for j := range client.Grants {
 			g := &client.Grants[j]
-			if g.Impersonate.User != "" {
+			if g.Impersonate.User != "" || callers[g.Credential] {
 				continue
 			}
 			emptyUser := u.addIfEmpty(fmt.Sprintf("clients[%d].grants[%d].impersonate.user", i, j), true,

@@ -29,6 +29,26 @@ listeners:
 gossip: {bindAddress: 127.0.0.1, secretKeyFiles: [/g], allowedCIDRs: [127.0.0.0/8]}
 `
 
+func TestAnEmptyUserIsSafeWithTheClientsOwnToken(t *testing.T) {
+	cfg, err := Parse([]byte(`apiVersion: kuberelay/v1alpha1
+kind: Configuration
+clusters: [{name: prod, kubeconfig: {path: /k}}]
+credentials: [{name: own, caller: true}]
+policies: [{name: p, rules: [{verbs: [get], nonResourceURLs: [/version]}]}]
+clients:
+- name: ann
+  match: [{oidc: {issuer: "https://login.example.org", audience: k, claim: sub, value: ann}}]
+  grants: [{cluster: prod, credential: own, policy: p, impersonate: {user: ""}}]
+listeners: [{name: l, address: "127.0.0.1:1", mode: shared, identify: [oidc], tls: {certFile: /c, keyFile: /k}}]
+`), "f")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(cfg.UnsafeSettings) > 0 || cfg.Clients[0].Grants[0].Refused {
+		t.Errorf("the grant is refused: %v", cfg.UnsafeSettings)
+	}
+}
+
 func TestUnsafeSettingsLoadAndRefuseOnlyWhatDependsOnThem(t *testing.T) {
 	const match = "10 clients[0].match[0].oidc."
 	for name, c := range map[string]struct{ before, after, unsafe, refused string }{

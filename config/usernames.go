@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,7 +55,7 @@ func (p namePattern) nameIn(user string) string {
 
 // userNames has what the grants of one [nameSpace] impersonate.
 type userNames struct {
-	fixed    map[string]bool          // the user names of clients that cannot be one of the people
+	fixed    map[string][]*Client     // by user name, the clients that the name is reserved for
 	patterns map[string][]namePattern // the distinct ones, by their first part
 	lengths  []int                    // of the keys of patterns
 }
@@ -89,11 +90,26 @@ func (n *userNames) find(user string, accept func(name string) bool) (_ namePatt
 // who would get it, it belongs to the one with the most specific pattern, whose own name is the shortest. After a
 // tie it belongs to none of them.
 func (n *userNames) isTaken(user, name string) bool {
-	if n.fixed[user] {
-		return true
-	}
 	_, taken := n.find(user, func(other string) bool { return other != name && len(other) <= len(name) })
 	return taken
+}
+
+// isReserved reports whether the user name is the fixed one of clients of which none is the person's own.
+func (n *userNames) isReserved(user string, isOwn func(*Client) bool) bool {
+	return len(n.fixed[user]) > 0 && !slices.ContainsFunc(n.fixed[user], isOwn)
+}
+
+// isFor reports whether a client without people has a match for the ID tokens of one person. It may have further
+// conditions, such as a group for those on call, without which that person is one of another client's people.
+func (c *Client) isFor(source nameSource, name string, issuers []identify.IssuerConfig) bool {
+	return c.People == nil && slices.ContainsFunc(c.Match, func(match identify.Match) bool {
+		m := match.OIDC
+		if m == nil || m.Settings(issuers).URL != source.issuer {
+			return false
+		}
+		inClaims := m.Claims != nil && (*m.Claims)[source.claim] == name
+		return inClaims || (cmp.Or(m.Claim, "sub") == source.claim && m.Value == name)
+	})
 }
 
 // userNames indexes the users that the grants impersonate.
@@ -104,7 +120,7 @@ func (c *Configuration) userNames() map[nameSpace]*userNames {
 			return
 		}
 		if all[at] == nil {
-			all[at] = &userNames{fixed: make(map[string]bool), patterns: make(map[string][]namePattern)}
+			all[at] = &userNames{fixed: make(map[string][]*Client), patterns: make(map[string][]namePattern)}
 		}
 		all[at].addPattern(patternOf(client, g))
 	})
@@ -114,7 +130,7 @@ func (c *Configuration) userNames() map[nameSpace]*userNames {
 		// another method, it may be the same person, as it is for kuberelay revoke.
 		isSomebodyElse := client.People != nil || client.hasMethod(at.method)
 		if all[at] != nil && isSomebodyElse && !strings.Contains(g.Impersonate.User, header.PersonMark) {
-			all[at].fixed[g.Impersonate.User] = true
+			all[at].fixed[g.Impersonate.User] = append(all[at].fixed[g.Impersonate.User], client)
 		}
 	})
 	return all
@@ -145,17 +161,32 @@ func (c *Client) namesPeople(g *Grant, method identify.Method) bool {
 // cluster, because that name is somebody else's. The function is safe for concurrent use.
 func (c *Configuration) UserNameCheck() func(who *identify.Identity, cluster, user string) error {
 	all := c.userNames()
-	prefixes := make(map[string]string) // by client
+	teams := make(map[string]*Client) // the clients with people, by name
 	for i := range c.Clients {
-		if people := c.Clients[i].People; people != nil {
-			prefixes[c.Clients[i].Name] = people.Prefix
+		if c.Clients[i].People != nil {
+			teams[c.Clients[i].Name] = &c.Clients[i]
 		}
 	}
 	return func(who *identify.Identity, cluster, user string) error {
-		name := strings.TrimPrefix(who.Person, prefixes[who.Client])
+		team := teams[who.Client]
+		if team == nil {
+			return nil
+		}
+		name := strings.TrimPrefix(who.Person, team.People.Prefix)
 		for _, method := range namingMethods {
-			if names := all[nameSpace{cluster, method}]; names != nil && who.NamedBy(method) && names.isTaken(user, name) {
-				// kuberelay doctor splits this text as it does the Message of an identify.Refusal.
+			names := all[nameSpace{cluster, method}]
+			if names == nil || !who.NamedBy(method) {
+				continue
+			}
+			isOwn := func(other *Client) bool {
+				return method == identify.OIDC && other.isFor(team.nameSource(c.Issuers), name, c.Issuers)
+			}
+			// kuberelay doctor splits these texts as it does the Message of an identify.Refusal.
+			if names.isReserved(user, isOwn) {
+				return fmt.Errorf("the user name %q is reserved for another client; "+
+					"ask an administrator to give that client another user, or to name you in its match", shorten(user))
+			}
+			if names.isTaken(user, name) {
 				return fmt.Errorf("the user name %q is reserved for somebody else in the cluster; "+
 					"ask an administrator to choose a people.prefix with which no other user name begins", shorten(user))
 			}

@@ -77,3 +77,25 @@ func TestTwoPeopleNeverGetOneUserName(t *testing.T) {
 		})
 	}
 }
+
+func TestAClientIsAPersonsOwnOnlyIfItsMatchNamesThem(t *testing.T) {
+	const issuer = "https://login.example.org"
+	onCall := &identify.ClaimValues{"email": "ann", "groups": "oncall"}
+	for name, c := range map[string]struct {
+		match  identify.OIDCMatch
+		people *identify.People
+		want   bool
+	}{
+		"her claim and another":      {identify.OIDCMatch{Issuer: issuer, Claims: onCall}, nil, true},
+		"the short form":             {identify.OIDCMatch{Issuer: issuer, Claim: "email", Value: "ann"}, nil, true},
+		"not a group with her name":  {identify.OIDCMatch{Issuer: issuer, Claim: "groups", Value: "ann"}, nil, false},
+		"not somebody else":          {identify.OIDCMatch{Issuer: issuer, Claim: "email", Value: "bob"}, nil, false},
+		"not another issuer":         {identify.OIDCMatch{Issuer: "https://other.example.org", Claims: onCall}, nil, false},
+		"not a user that many share": {identify.OIDCMatch{Issuer: issuer, Claims: onCall}, &identify.People{}, false},
+	} {
+		client := impersonating("c", identify.Match{OIDC: &c.match}, c.people, "ann")
+		if got := client.isFor(nameSource{issuer: issuer, claim: "email"}, "ann", nil); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

@@ -55,11 +55,11 @@ func (f *initFlags) checkTeam() error {
 // partOfDistinguishedName returns the first value of a comma-separated list that continues an LDAP distinguished
 // name, or "" if there is none. Such a part could be a name by itself, but it would admit other people.
 func partOfDistinguishedName(values []string) string {
+	isOnePart := func(value string) bool { return strings.Contains(value, "=") && !strings.Contains(value, ",") }
 	for i, value := range values {
-		attribute, _, assigns := strings.Cut(value, "=")
+		attribute, _, _ := strings.Cut(value, "=")
 		isContainer := slices.Contains([]string{"ou", "dc", "o", "c"}, strings.ToLower(strings.TrimSpace(attribute)))
-		wasQuoted := strings.Contains(value, ",")
-		if i > 0 && assigns && isContainer && !wasQuoted {
+		if i > 0 && isOnePart(values[i-1]) && isOnePart(value) && isContainer {
 			return value
 		}
 	}

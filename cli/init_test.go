@@ -80,6 +80,7 @@ func TestWhichValuesContinueADistinguishedName(t *testing.T) {
 		"a name was quoted":           {[]string{"data", "OU=Admins,DC=corp"}, ""},
 		"groups have an equals sign":  {[]string{"team=sre", "team=data", "dc"}, ""},
 		"the first continues nothing": {[]string{"ou=sales", "data"}, ""},
+		"nor does one after a name":   {[]string{"data", "ou=sales"}, ""},
 	} {
 		if got := partOfDistinguishedName(c.values); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)

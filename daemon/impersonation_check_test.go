@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -124,6 +125,45 @@ func TestAnOutageDoesNotUseUpTheWaitForTheCheckOfImpersonation(t *testing.T) {
 	}
 }
 
+func TestTheCheckOfImpersonationLetsAServerServeThatIsNotReady(t *testing.T) {
+	t.Parallel()
+	unavailable := fakeapi.Text(503, "no")
+	for name, servers := range map[string]int{"the only one": 1, "beside one that fails everything": 2} {
+		t.Run(name, func(t *testing.T) {
+			testnet.Test(t, func(t *testing.T) {
+				r, reload := addsAlice(t, servers)
+				r.Handle("/readyz", unavailable)
+				r.Servers[0].Handle(impersonationCheck, unavailable)
+				if servers > 1 {
+					r.Servers[0].Handle("*", unavailable)
+				}
+				for i := range servers {
+					r.AwaitState(i, "DEGRADED")
+				}
+				reload()
+				for range 5 {
+					if got := listPods(r, testdaemon.AliceToken); got.Code != 200 {
+						t.Errorf("she gets %d %s", got.Code, got.Body)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestAFirstCallerWhoIsTheCredentialsOwnUserDoesNotEndTheWaitUnchecked(t *testing.T) {
+	t.Parallel()
+	testnet.Test(t, func(t *testing.T) {
+		r, reload := addsAlice(t, 1)
+		r.Handle(impersonationCheck, after(700*time.Millisecond, fakeapi.Text(201, `{"status":{"userInfo":{"username":"alice"}}}`)))
+		reload()
+		listPods(r, testdaemon.AliceToken)
+		if got := listPods(r, testdaemon.BobToken); !refusedForImpersonation(got) {
+			t.Errorf("bob gets %d %s", got.Code, got.Body)
+		}
+	})
+}
+
 func TestOnlyTheFirstRequestWaitsForAClusterThatDoesNotSayWhoCalls(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -153,7 +193,7 @@ func TestOnlyTheFirstRequestWaitsForAClusterThatDoesNotSayWhoCalls(t *testing.T)
 	}
 }
 
-func TestAGatewayThatBeginsToDropImpersonationIsNoticedAtTheAddressInUse(t *testing.T) {
+func TestAGatewayThatBeginsToDropImpersonationIsNoticedAtEachAddressInUse(t *testing.T) {
 	t.Parallel()
 	testnet.Test(t, func(t *testing.T) {
 		r := testdaemon.StartShared(t, 3, func(_ *testdaemon.Shared, cfg *config.Configuration) {
@@ -162,19 +202,20 @@ func TestAGatewayThatBeginsToDropImpersonationIsNoticedAtTheAddressInUse(t *test
 		for i := range r.Servers {
 			r.AwaitState(i, "READY")
 		}
-		for len(r.Servers[2].Requests("GET "+testdaemon.Pods)) == 0 {
+		for range 2*len(r.Servers) + 1 { // the last one goes to another server
 			if got := listPods(r, testdaemon.AliceToken); got.Code != 200 {
 				t.Fatalf("she gets %d %s", got.Code, got.Body)
 			}
 		}
-		r.Servers[2].Handle(impersonationCheck, dropsImpersonation)
+		gateway := r.Servers[slices.IndexFunc(r.Servers, func(s *fakeapi.Server) bool { return len(s.Requests("GET "+testdaemon.Pods)) == 2 })]
+		gateway.Handle(impersonationCheck, dropsImpersonation)
 		for range 4 { // the checks that follow must not go to the other servers
 			time.Sleep(32 * time.Second)
 			if got := listPods(r, testdaemon.AliceToken); !refusedForImpersonation(got) {
 				t.Fatalf("she gets %d %s", got.Code, got.Body)
 			}
 		}
-		r.Servers[2].Handle(impersonationCheck)
+		gateway.Handle(impersonationCheck)
 		time.Sleep(32 * time.Second)
 		if got := listPods(r, testdaemon.AliceToken); got.Code != 200 {
 			t.Errorf("after the repair, she gets %d %s", got.Code, got.Body)

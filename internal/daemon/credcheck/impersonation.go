@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
@@ -13,20 +13,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// firstWait is how long requests wait for the first result, once a server is READY. After that they are served
-// without one, because a cluster does not have to say who calls.
-const firstWait = 2 * time.Second
-
 // impersonation is what is known about the effect of impersonation for one [Use]. It outlives reloads.
 type impersonation struct {
 	monitor *Monitor
 	use     Use
 
-	ignored  atomic.Pointer[ignoredAt] // nil unless the latest result was [whoami.ErrIgnored]
-	waitOver atomic.Bool               // requests no longer wait for a result
-	used     atomic.Bool               // a request has relied on impersonation since the last attempt began
-	upstream atomic.Pointer[string]    // where the latest such request went
-	turn     chan struct{}             // holds a value while a waiting request makes an attempt
+	ignored atomic.Pointer[ignoredAt] // nil unless the latest result was [whoami.ErrIgnored]
+	usedAt  atomic.Pointer[[]string]  // the upstreams that requests have gone to since the last attempt began
+	first   firstCheck
 }
 
 // ignoredAt is the result of an attempt that has found impersonation ignored.
@@ -36,7 +30,7 @@ type ignoredAt struct {
 }
 
 func (m *Monitor) impersonationOf(use Use) *impersonation {
-	i, _ := m.impersonations.LoadOrStore(use, &impersonation{monitor: m, use: use, turn: make(chan struct{}, 1)})
+	i, _ := m.impersonations.LoadOrStore(use, &impersonation{monitor: m, use: use, first: firstCheck{turn: make(chan struct{}, 1)}})
 	return i.(*impersonation)
 }
 
@@ -47,22 +41,15 @@ func (w Watched) ImpersonationIgnored(as *header.As) bool {
 }
 
 // CheckImpersonation is called before a request is sent to an upstream, which is "" if none is chosen yet. It returns
-// [whoami.ErrIgnored] if [Watched.ImpersonationIgnored] is true. The first requests wait for a result: see
-// [impersonation.await].
+// [whoami.ErrIgnored] if [Watched.ImpersonationIgnored] is true. The first requests wait for a result: see [firstCheck].
 func (w Watched) CheckImpersonation(ctx context.Context, on *forward.Cluster, upstream string, as *header.As) error {
 	if as = cmp.Or(as, w.As()); as == nil {
 		return nil
 	}
 	i := w.impersonation
 	i.noteUse(upstream)
-	if !i.waitOver.Load() {
-		if _, err := w.Lease(ctx); err != nil { // a slow plugin must not use up the wait
-			return err
-		}
-		try := func(ctx context.Context, upstream string) error {
-			return TryImpersonation(ctx, on, upstream, w.Credential, []*header.As{as})
-		}
-		if err := i.await(ctx, try, func() bool { return len(on.ReadyServers()) > 0 }); err != nil {
+	if !i.first.over.Load() {
+		if err := w.awaitFirstCheck(ctx, on, upstream, as); err != nil {
 			return err
 		}
 	}
@@ -74,85 +61,49 @@ func (w Watched) CheckImpersonation(ctx context.Context, on *forward.Cluster, up
 
 // noteUse runs for each request, so it writes only what has changed.
 func (i *impersonation) noteUse(upstream string) {
-	if !i.used.Load() {
-		i.used.Store(true)
-	}
-	if last := i.upstream.Load(); upstream != "" && (last == nil || *last != upstream) {
-		i.upstream.Store(new(upstream))
-	}
-}
-
-// nextUpstream returns where the next attempt should go, or "". Only one of a cluster's addresses may be a gateway.
-func (i *impersonation) nextUpstream() string {
-	if ignored := i.ignored.Load(); ignored != nil && ignored.upstream != "" {
-		return ignored.upstream
-	}
-	if last := i.upstream.Load(); last != nil {
-		return *last
-	}
-	return ""
-}
-
-// await ends the wait for the first result, for this and all later requests. The waiting requests make the attempts
-// themselves, one at a time, because the one in the background may be in its backoff, or hang since an outage.
-//
-// While no server is READY, an attempt that fails or hangs does not end the wait. await then returns its error, which
-// the request would have got too. Otherwise the requests that keep coming during an outage would pass unchecked at
-// its end.
-func (i *impersonation) await(ctx context.Context, try Try, ready func() bool) error {
-	for {
-		wasReady := ready()
-		err := i.takeTurn(ctx, try)
-		switch {
-		case i.waitOver.Load():
-			return nil
-		case ctx.Err() != nil, !ready():
-			return err
-		case wasReady:
-			i.waitOver.Store(true)
-			return nil
+	for upstream != "" {
+		old := i.usedAt.Load()
+		var known []string
+		if old != nil {
+			known = *old
+		}
+		if slices.Contains(known, upstream) || i.usedAt.CompareAndSwap(old, new(append(slices.Clip(known), upstream))) {
+			return
 		}
 	}
 }
 
-// takeTurn makes an attempt within [firstWait], unless another request's has ended the wait.
-func (i *impersonation) takeTurn(ctx context.Context, try Try) error {
-	ctx, cancel := context.WithTimeout(ctx, firstWait)
-	defer cancel()
-	select {
-	case i.turn <- struct{}{}:
-		defer func() { <-i.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
+// takeUpstreams returns where the next attempt has to go, since only some of a cluster's addresses may be a gateway.
+// "" stands for any upstream.
+func (i *impersonation) takeUpstreams() (upstreams []string) {
+	if used := i.usedAt.Swap(nil); used != nil {
+		upstreams = *used
 	}
-	if i.waitOver.Load() {
-		return nil
+	if ignored := i.ignored.Load(); ignored != nil && !slices.Contains(upstreams, ignored.upstream) {
+		upstreams = slices.Concat([]string{ignored.upstream}, upstreams)
 	}
-	upstream := i.nextUpstream()
-	err := try(ctx, upstream)
-	if errors.Is(err, whoami.ErrIgnored) || !i.waitOver.Load() { // only the background tries all users, and lifts a refusal
-		i.record(upstream, err)
+	if len(upstreams) == 0 {
+		return []string{""}
 	}
-	return err
+	return upstreams
 }
 
-// record stores the result of an attempt, and reports whether it shows that impersonation has an effect. After an
-// inconclusive attempt, the earlier result stays.
+// record stores the result of an attempt at an upstream, and reports whether it shows that impersonation has an effect
+// there. After an inconclusive attempt, the earlier result stays.
 func (i *impersonation) record(upstream string, err error) (honored bool) {
 	switch {
 	case err == nil, errors.Is(err, whoami.ErrForbidden): // a refusal also shows that the headers arrived
-		i.ignored.Store(nil)
+		if ignored := i.ignored.Load(); ignored != nil && ignored.upstream == upstream {
+			i.ignored.CompareAndSwap(ignored, nil)
+		}
 		honored = true
 	case errors.Is(err, whoami.ErrIgnored):
 		i.monitor.everIgnored.Store(i.use, i)
 		i.ignored.Store(&ignoredAt{upstream, err})
-	case errors.Is(err, whoami.ErrServerError):
-		return false
-	case errors.Is(err, whoami.ErrUnknown), errors.Is(err, whoami.ErrRefused): // waiting longer would not help
 	default:
 		return false
 	}
-	i.waitOver.Store(true)
+	i.first.over.Store(true)
 	return honored
 }
 

@@ -3,14 +3,10 @@ package credcheck
 import (
 	"context"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
-	"sync"
-	"sync/atomic"
+	"slices"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
@@ -23,41 +19,6 @@ func hang(ctx context.Context, _ string) error {
 }
 
 func returns(err error) Try { return func(context.Context, string) error { return err } }
-
-func TestWhatEndsTheWaitForTheFirstResult(t *testing.T) {
-	for name, c := range map[string]struct {
-		try   Try
-		ready []bool // what each look at the servers shows; the last one stays
-		want  error  // nil if the wait ends
-		took  time.Duration
-	}{
-		"a result":                        {returns(nil), []bool{false}, nil, 0},
-		"a cluster that does not say":     {returns(whoami.ErrUnknown), []bool{false}, nil, 0},
-		"an error at a ready server":      {returns(io.EOF), []bool{true}, nil, 0},
-		"two seconds at a ready server":   {hang, []bool{true}, nil, firstWait},
-		"not a 5xx in an outage":          {returns(whoami.ErrServerError), []bool{false}, whoami.ErrServerError, 0},
-		"not an error in an outage":       {returns(io.EOF), []bool{false}, io.EOF, 0},
-		"not two seconds in an outage":    {hang, []bool{false}, context.DeadlineExceeded, firstWait},
-		"not a server that fails by then": {hang, []bool{true, false}, context.DeadlineExceeded, firstWait},
-		"two seconds after an outage":     {hang, []bool{false, true}, nil, 2 * firstWait},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				i := new(Monitor).impersonationOf(Use{})
-				looks := 0
-				ready := func() bool {
-					looks++
-					return c.ready[min(looks, len(c.ready))-1]
-				}
-				began := time.Now()
-				err := i.await(t.Context(), c.try, ready)
-				if took := time.Since(began); !errors.Is(err, c.want) || i.waitOver.Load() != (c.want == nil) || took != c.took {
-					t.Errorf("%v after %v, and the wait is over: %v", err, took, i.waitOver.Load())
-				}
-			})
-		})
-	}
-}
 
 func TestOnlyRequestsThatImpersonateAreRefused(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
@@ -87,46 +48,21 @@ func TestOnlyRequestsThatImpersonateAreRefused(t *testing.T) {
 	}
 }
 
-func TestAClientThatLeavesDoesNotEndTheWait(t *testing.T) {
+func TestOnlyTheUpstreamThatHasIgnoredImpersonationLiftsTheRefusal(t *testing.T) {
 	i := new(Monitor).impersonationOf(Use{})
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := i.await(ctx, hang, func() bool { return true }); !errors.Is(err, context.Canceled) || i.waitOver.Load() {
-		t.Errorf("%v, and the wait is over: %v", err, i.waitOver.Load())
+	for _, upstream := range []string{"direct", "", "gateway", "direct"} {
+		i.noteUse(upstream)
 	}
-}
-
-func TestWaitingRequestsShareOneAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		i := new(Monitor).impersonationOf(Use{})
-		var attempts atomic.Int32
-		try := func(context.Context, string) error {
-			attempts.Add(1)
-			time.Sleep(time.Second)
-			return whoami.ErrIgnored
-		}
-		var requests sync.WaitGroup
-		for range 100 {
-			requests.Go(func() {
-				if err := i.await(t.Context(), try, func() bool { return true }); err != nil || i.ignored.Load() == nil {
-					t.Errorf("a request went on without the result: %v", err)
-				}
-			})
-		}
-		requests.Wait()
-		if n := attempts.Load(); n != 1 {
-			t.Errorf("%d attempts", n)
-		}
-	})
-}
-
-func TestARequestsAttemptDoesNotLiftARefusal(t *testing.T) {
-	i := new(Monitor).impersonationOf(Use{})
-	asItsOwnUser := func(context.Context, string) error {
-		i.record("", whoami.ErrIgnored) // the attempt in the background ends first
-		return nil
+	if got := i.takeUpstreams(); !slices.Equal(got, []string{"direct", "gateway"}) {
+		t.Errorf("the next attempt goes to %q", got)
 	}
-	if err := i.await(t.Context(), asItsOwnUser, func() bool { return true }); err != nil || i.ignored.Load() == nil {
-		t.Errorf("%v, and the refusal is %v", err, i.ignored.Load())
+	i.record("gateway", whoami.ErrIgnored)
+	i.record("direct", nil)
+	if got := i.takeUpstreams(); i.ignored.Load() == nil || !slices.Equal(got, []string{"gateway"}) {
+		t.Errorf("the refusal is %v, and the next attempt goes to %q", i.ignored.Load(), got)
+	}
+	i.record("gateway", nil)
+	if i.ignored.Load() != nil {
+		t.Error("the refusal stays")
 	}
 }

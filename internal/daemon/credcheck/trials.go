@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// maxPause is the time between two attempts of a [Trial] whose credential is in use, and the limit of one attempt.
+// maxPause is the time between two attempts of a [Trial] whose credential is in use, and their limit at one upstream.
 const maxPause = 30 * time.Second
 
 // Trial finds out whether impersonation with a credential has an effect at a cluster.
@@ -23,7 +23,7 @@ type Trial struct {
 	Try     Try
 }
 
-// trialRun schedules the attempts of one [Use]. Only the goroutine of [Monitor.RunTrials] uses it.
+// trialRun schedules the attempts of one [Use]. Only the goroutine of [Monitor.RunTrials] changes it.
 type trialRun struct {
 	*impersonation
 	log     *zap.Logger
@@ -110,22 +110,30 @@ func (r *trialRun) isDue() bool {
 	if r.attempt != nil || time.Now().Before(r.due) {
 		return false
 	}
-	return r.pause < maxPause || r.used.Load() || r.reported
+	return r.pause < maxPause || r.usedAt.Load() != nil || r.reported
 }
 
 func (r *trialRun) begin(ctx context.Context, group *sync.WaitGroup, try Try) {
-	ctx, cancel := context.WithTimeout(ctx, maxPause)
+	ctx, cancel := context.WithCancel(ctx)
 	a := &attempt{cancel: cancel, done: make(chan struct{})}
 	r.attempt = a
-	r.used.Store(false)
-	upstream := r.nextUpstream()
-	trialGuard.GoIn(group, func() {
-		err := try(ctx, upstream)
-		a.honored = r.record(upstream, err)
-		if !a.honored {
-			r.log.Debug("impersonation is not confirmed", zap.Error(err))
+	upstreams := r.takeUpstreams()
+	trialGuard.GoIn(group, func() { a.honored = r.tryAt(ctx, upstreams, try) }, cancel, func() { close(a.done) })
+}
+
+// tryAt reports whether all the upstreams honor impersonation.
+func (r *trialRun) tryAt(ctx context.Context, upstreams []string, try Try) (honored bool) {
+	honored = true
+	for _, upstream := range upstreams {
+		limited, cancel := context.WithTimeout(ctx, maxPause)
+		err := try(limited, upstream)
+		cancel()
+		if !r.record(upstream, err) {
+			r.log.Debug("impersonation is not confirmed", zap.String("upstream", upstream), zap.Error(err))
+			honored = false
 		}
-	}, cancel, func() { close(a.done) })
+	}
+	return honored
 }
 
 // stop waits for the attempt in flight, so that its result cannot replace a newer one.
@@ -140,7 +148,7 @@ func (r *trialRun) stop() {
 // forget drops the result for a credential that no longer impersonates. The name may return with another credential.
 func (r *trialRun) forget() {
 	r.stop()
-	r.waitOver.Store(false)
+	r.first.over.Store(false)
 	r.ignored.Store(nil)
 }
 

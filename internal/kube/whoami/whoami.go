@@ -25,8 +25,6 @@ var (
 	ErrUnknown   = errors.New("the API server does not say which user it sees")
 	ErrForbidden = errors.New("impersonation is forbidden")
 	ErrIgnored   = errors.New("impersonation has no effect")
-	// ErrServerError is an [ErrUnknown] with a 5xx, which a gateway also sends while its cluster is down.
-	ErrServerError = fmt.Errorf("%w", ErrUnknown)
 )
 
 // IsGatewayRefusal reports whether a response is a 403 that no API server sends, because it is no Kubernetes Status.
@@ -68,9 +66,6 @@ func userIn(code int, body []byte) (string, error) {
 	name := response.Status.UserInfo.Username
 	if code == http.StatusUnauthorized {
 		return "", ErrRefused
-	}
-	if code >= http.StatusInternalServerError {
-		return "", fmt.Errorf("%w (%d)", ErrServerError, code)
 	}
 	refusal := forbidden.FindStringSubmatch(response.Message)
 	if code == http.StatusForbidden && refusal != nil {

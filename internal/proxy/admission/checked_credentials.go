@@ -14,7 +14,7 @@ type CheckedCredentials interface {
 	// impersonation headers that the cluster is known to ignore.
 	ImpersonationIgnored(as *header.As) bool
 	// CheckImpersonation is called before such a request is sent to an upstream, which may be "". It returns
-	// whoami.ErrIgnored, or the check's error if it has never had a result, and no server is READY.
+	// whoami.ErrIgnored, or another error if the first check has to wait because the upstream does not respond.
 	CheckImpersonation(ctx context.Context, on *forward.Cluster, upstream string, as *header.As) error
 	// IsRefused reports whether the cluster is known to refuse the credential.
 	IsRefused(impersonates bool) bool

@@ -2,13 +2,11 @@ package admission
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
@@ -22,20 +20,6 @@ var IgnoredImpersonation = answer.Status{
 
 func ignoredImpersonation(cause error) *forward.Failure {
 	return &forward.Failure{Answer: IgnoredImpersonation, Cause: cause}
-}
-
-// impersonationFailure returns the failure for an error of [Caller.checkImpersonation] after which no other upstream is
-// tried. It returns nil for other errors. uncertain is true if an earlier attempt may have been processed.
-func impersonationFailure(err error, uncertain bool) *forward.Failure {
-	switch ignored := errors.Is(err, whoami.ErrIgnored); {
-	case !ignored && !errors.Is(err, whoami.ErrServerError):
-		return nil
-	case uncertain:
-		return &forward.Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
-	case ignored:
-		return ignoredImpersonation(err)
-	}
-	return &forward.Failure{Answer: answer.NoUpstream("none is ready, and " + err.Error()), Cause: err}
 }
 
 // impersonationIgnored reports whether the cluster is known to ignore impersonation headers, so that a request as the

@@ -40,7 +40,7 @@ func (s shared) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease,
 	switch err := s.Caller.checkImpersonation(ctx, s.Cluster, u.ID); {
 	case err == nil:
 		return lease, nil
-	case errors.Is(err, whoami.ErrIgnored), errors.Is(err, whoami.ErrServerError), ctx.Err() != nil:
+	case errors.Is(err, whoami.ErrIgnored), ctx.Err() != nil:
 		return nil, err
 	default:
 		return nil, forward.TryAnotherError{Err: err}
@@ -102,8 +102,11 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if ended := flight.Ended(s.HTTP.Context()); ended != nil {
 		return forward.FailureEnded(ended)
 	}
-	if f := impersonationFailure(err, uncertain); f != nil {
-		return f
+	if errors.Is(err, whoami.ErrIgnored) {
+		if uncertain {
+			return &forward.Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+		}
+		return ignoredImpersonation(err)
 	}
 	s.logUnavailable(err)
 	reason := string(unavailable.ReasonOf(err))

@@ -106,6 +106,16 @@ func PostAs(
 	}.Send(ctx, c, with)
 }
 
+// Responds returns an error unless a GET that only an API server serves gets a status below 500. It goes to the
+// upstream at, if that can be used.
+func Responds(ctx context.Context, c *Cluster, at string, with Credentials) error {
+	got, err := Call{Method: http.MethodGet, Path: "/api", accept: "application/json", background: true, preferred: at}.Send(ctx, c, with)
+	if got.Status >= http.StatusInternalServerError {
+		return fmt.Errorf("/api returns HTTP %d", got.Status)
+	}
+	return err
+}
+
 // Authenticate returns the status of a GET that only an API server serves, with a configured
 // credential. The status is 401 if no READY server accepts the credential, and there is no newer one.
 func (c *Cluster) Authenticate(ctx context.Context, with Credentials) (status int, err error) {

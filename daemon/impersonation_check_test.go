@@ -134,11 +134,11 @@ func TestTheCheckOfImpersonationLetsAServerServeThatIsNotReady(t *testing.T) {
 				r, reload := addsAlice(t, servers)
 				r.Handle("/readyz", unavailable)
 				r.Servers[0].Handle(impersonationCheck, unavailable)
-				if servers > 1 {
-					r.Servers[0].Handle("*", unavailable)
-				}
 				for i := range servers {
 					r.AwaitState(i, "DEGRADED")
+				}
+				if servers > 1 {
+					r.Servers[0].Handle("*", unavailable)
 				}
 				reload()
 				for range 5 {

@@ -2,6 +2,7 @@ package credcheck
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +31,7 @@ type trialRun struct {
 	version any
 	pause   time.Duration // between the last attempt and the next
 	due     time.Time
+	tried   map[string]bool // the upstreams that an attempt of this version has gone to
 
 	attempt  *attempt // nil unless one is in flight, or has ended since the last tick
 	reported bool     // the log says that impersonation is ignored
@@ -64,7 +66,7 @@ func (m *Monitor) RunTrials(ctx context.Context, o Options, wanted func(context.
 			r := runs[use]
 			if r == nil {
 				log := o.Log.With(zap.String("credential", use.Credential), zap.String("cluster", use.Cluster))
-				r = &trialRun{impersonation: m.impersonationOf(use), log: log, version: trial.Version}
+				r = &trialRun{impersonation: m.impersonationOf(use), log: log, version: trial.Version, tried: map[string]bool{}}
 				runs[use] = r
 			}
 			r.update(trial.Version)
@@ -88,6 +90,7 @@ func (r *trialRun) update(version any) {
 		r.version = version
 		r.pause = 0
 		r.due = time.Time{}
+		clear(r.tried)
 	}
 	if r.attempt == nil {
 		return
@@ -105,12 +108,19 @@ func (r *trialRun) update(version any) {
 	r.attempt = nil
 }
 
-// isDue is false for an idle credential whose backoff is over, unless its requests are refused.
+// isDue is true at once for an upstream that requests have begun to use. It is false for an idle credential whose backoff
+// is over, unless its requests are refused.
 func (r *trialRun) isDue() bool {
-	if r.attempt != nil || time.Now().Before(r.due) {
+	used := r.usedAt.Load()
+	switch {
+	case r.attempt != nil:
+		return false
+	case used != nil && slices.ContainsFunc(*used, func(upstream string) bool { return !r.tried[upstream] }):
+		return true
+	case time.Now().Before(r.due):
 		return false
 	}
-	return r.pause < maxPause || r.usedAt.Load() != nil || r.reported
+	return r.pause < maxPause || used != nil || r.reported
 }
 
 func (r *trialRun) begin(ctx context.Context, group *sync.WaitGroup, try Try) {
@@ -118,6 +128,9 @@ func (r *trialRun) begin(ctx context.Context, group *sync.WaitGroup, try Try) {
 	a := &attempt{cancel: cancel, done: make(chan struct{})}
 	r.attempt = a
 	upstreams := r.takeUpstreams()
+	for _, upstream := range upstreams {
+		r.tried[upstream] = true
+	}
 	trialGuard.GoIn(group, func() { a.honored = r.tryAt(ctx, upstreams, try) }, cancel, func() { close(a.done) })
 }
 

@@ -70,6 +70,31 @@ func TestImpersonationIsTriedUntilTheClusterSeesItAndWhileItIsUsed(t *testing.T)
 	})
 }
 
+func TestAnUpstreamIsTriedAsSoonAsRequestsUseIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Monitor
+		var attempts atomic.Int32
+		try := func(context.Context, string) error {
+			attempts.Add(1)
+			return nil
+		}
+		go m.RunTrials(t.Context(), Options{Log: zap.NewNop()}, func(context.Context) map[Use]Trial {
+			return map[Use]Trial{{}: {1, try}}
+		})
+		synctest.Wait()
+		for _, step := range []struct {
+			upstream string
+			attempts int32
+		}{{"a", 2}, {"a", 2}, {"b", 4}} { // the last attempt goes to both
+			m.impersonationOf(Use{}).noteUse(step.upstream)
+			synctest.Sleep(2 * interval)
+			if got := attempts.Load(); got != step.attempts {
+				t.Errorf("after a request to %s: %d attempts, want %d", step.upstream, got, step.attempts)
+			}
+		}
+	})
+}
+
 func TestANewVersionDoesNotWaitForAnAttemptThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m Monitor

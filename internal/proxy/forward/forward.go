@@ -113,6 +113,7 @@ func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
 		}
 		if !authorized {
 			x.retry.skip(&next)
+			next = x.retry.pick()
 			continue
 		}
 		x.prepare(next.Value())

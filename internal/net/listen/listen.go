@@ -59,10 +59,8 @@ func Listen(ctx context.Context, address string, o Options, replaced ...net.List
 	case isUnix:
 		l, err = listenUnix(ctx, path, o)
 	default:
-		config := net.ListenConfig{
-			KeepAlive:       o.KeepAlive, // Only a negative value matters here.
-			KeepAliveConfig: net.KeepAliveConfig{Enable: o.KeepAlive >= 0, Idle: o.KeepAlive, Interval: o.KeepAlive},
-		}
+		var config net.ListenConfig
+		setKeepAlive(&config, o.KeepAlive)
 		// A multipath connection outlives the socket that it began with, so its
 		// peer cannot be identified. Clients fall back to plain TCP.
 		config.SetMultipathTCP(false)

@@ -22,9 +22,13 @@ func listenTCP(ctx context.Context, config net.ListenConfig, address string, rep
 	}
 	sharePorts(1, replaced...)
 	defer sharePorts(0, replaced...)
-	config.Control = func(_, _ string, c syscall.RawConn) error {
+	control := config.Control
+	config.Control = func(network, address string, c syscall.RawConn) error {
 		setReusePort(c, 1)
-		return nil
+		if control == nil {
+			return nil
+		}
+		return control(network, address, c)
 	}
 	if l, err = config.Listen(ctx, "tcp", address); err == nil {
 		sharePorts(0, l)

@@ -44,6 +44,19 @@ func TestKeepAlive(t *testing.T) {
 	}
 }
 
+func TestAListenerThatReplacesAnotherSendsKeepAlives(t *testing.T) {
+	old := open(t, "127.0.0.1:0", listen.Options{MaxConnections: -1})
+	l, err := listen.Listen(t.Context(), old.Addr().String(), listen.Options{}, old)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	old.Close()
+	if _, server := connect(t, l); keepAlive(t, server) != 15 {
+		t.Errorf("a probe every %d s, want 15", keepAlive(t, server))
+	}
+}
+
 // keepAlive returns a connection's probe interval in seconds, 0 for no probes.
 func keepAlive(t *testing.T, c net.Conn) int {
 	t.Helper()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 // timeout bounds the wait for a response. The kernel responds while it accepts the request, so any waiting is
@@ -57,7 +59,7 @@ func (n *netlink) connect() error {
 func (n *netlink) exchange(request, response []byte) (int, error) {
 	deadline := time.Now().Add(timeout)
 	for {
-		_, err := unix.Write(n.fd, request)
+		_, err := rawio.Send(uintptr(n.fd), request)
 		if err == nil {
 			break
 		}
@@ -66,17 +68,14 @@ func (n *netlink) exchange(request, response []byte) (int, error) {
 		}
 	}
 	for {
-		length, _, flags, from, err := unix.Recvmsg(n.fd, response, nil, 0)
+		length, err := rawio.Recv(uintptr(n.fd), response) // only the kernel can have sent it: see connect
 		if err != nil {
 			if err := n.waitToRetry(err, unix.POLLIN, deadline); err != nil {
 				return 0, fmt.Errorf("the kernel's response: %w", err)
 			}
 			continue
 		}
-		if sender, ok := from.(*unix.SockaddrNetlink); !ok || sender.Pid != 0 {
-			return 0, errors.New("the kernel's response: sent by another process")
-		}
-		if flags&unix.MSG_TRUNC != 0 {
+		if length == len(response) { // the rest was dropped
 			return 0, fmt.Errorf("the kernel's response: it has more than %d bytes", len(response))
 		}
 		// A stale response, recognised by its sequence number, is dropped.

@@ -47,7 +47,7 @@ func Of(c net.Conn) Peer {
 		return Peer{Why: fmt.Sprintf("the connection's socket: %v", err)}
 	}
 	var p Peer
-	if err := raw.Control(func(fd uintptr) { p = ofSocket(int(fd)) }); err != nil {
+	if err := raw.Control(func(fd uintptr) { p = ofConn(c, int(fd)) }); err != nil {
 		return Peer{Why: fmt.Sprintf("the connection's socket: %v", err)}
 	}
 	p.Loopback = p.Loopback || acceptedOnLoopback(c)

@@ -1,7 +1,9 @@
 package peercred
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"strconv"
@@ -10,6 +12,24 @@ import (
 
 	"golang.org/x/sys/unix"
 )
+
+// ofConn returns the peer of c, whose socket is fd. Package net has already asked the kernel for the addresses of its
+// own connections. To ask again would take four more system calls, a third of the lookup's time.
+func ofConn(c net.Conn, fd int) Peer {
+	if tcp, ok := c.(*net.TCPConn); ok {
+		ours, _ := tcp.LocalAddr().(*net.TCPAddr)
+		theirs, _ := tcp.RemoteAddr().(*net.TCPAddr)
+		if ours != nil && theirs != nil {
+			return between(fd, kernelForm(ours), kernelForm(theirs), &kernel)
+		}
+	}
+	return ofSocket(fd)
+}
+
+// kernelForm returns an address as [addrPort] does.
+func kernelForm(a *net.TCPAddr) netip.AddrPort {
+	return netip.AddrPortFrom(a.AddrPort().Addr().Unmap().WithZone(""), uint16(a.Port))
+}
 
 // ofSocket returns the peer of the connected socket fd.
 func ofSocket(fd int) Peer {
@@ -48,20 +68,14 @@ func ofTCP(fd int, sockname unix.Sockaddr, d *diag) Peer {
 	if !ok1 || !ok2 {
 		return Peer{Why: "the connection is neither a Unix socket nor TCP"}
 	}
+	return between(fd, ours, theirs, d)
+}
+
+// between returns the peer of the socket fd, which has these addresses.
+func between(fd int, ours, theirs netip.AddrPort, d *diag) Peer {
 	p := Peer{Loopback: loopback(ours.Addr(), theirs.Addr())}
 	if !p.Loopback {
 		p.Why = "the connection may come from another machine: it is not between this machine's loopback addresses"
-		return p
-	}
-	switch protocol, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PROTOCOL); {
-	case err != nil:
-		p.Why = fmt.Sprintf("SO_PROTOCOL: %v", err)
-		return p
-	case protocol == unix.IPPROTO_MPTCP:
-		p.Why = "the connection is multipath TCP, which outlives the socket that it began with"
-		return p
-	case protocol != unix.IPPROTO_TCP:
-		p.Why = fmt.Sprintf("the connection is of IP protocol %d, not TCP", protocol)
 		return p
 	}
 	cookie, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_COOKIE)
@@ -71,12 +85,25 @@ func ofTCP(fd int, sockname unix.Sockaddr, d *diag) Peer {
 	}
 	uid, err := d.owner(ours, theirs, cookie)
 	if err != nil {
-		p.Why = err.Error()
+		p.Why = cmp.Or(whyNotTCP(fd), err.Error())
 		return p
 	}
 	p.UID = uid
 	p.Known = true
 	return p
+}
+
+// whyNotTCP returns "" for a TCP socket. It only explains a failed lookup: the kernel is asked for TCP sockets, and
+// none of them has the cookie of another protocol's socket, not even a subflow of multipath TCP.
+func whyNotTCP(fd int) string {
+	switch protocol, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PROTOCOL); {
+	case err != nil || protocol == unix.IPPROTO_TCP:
+		return ""
+	case protocol == unix.IPPROTO_MPTCP:
+		return "the connection is multipath TCP, which outlives the socket that it began with"
+	default:
+		return fmt.Sprintf("the connection is of IP protocol %d, not TCP", protocol)
+	}
 }
 
 // addrPort returns an IP socket's address. It unmaps the address of an IPv4 client of a dual-stack listener,

@@ -2,8 +2,14 @@
 
 package peercred
 
-import "runtime"
+import (
+	"errors"
+	"net"
+	"runtime"
+)
 
-func ofSocket(int) Peer {
-	return Peer{Why: "peers can be identified only on Linux; this is " + runtime.GOOS}
-}
+const whyUnsupported = "peers can be identified only on Linux; this is " + runtime.GOOS
+
+func ofConn(net.Conn, int) Peer { return Peer{Why: whyUnsupported} }
+
+func checkSocket(int) error { return errors.New(whyUnsupported) }

@@ -362,6 +362,12 @@ type Listener struct {
 	// configuration file cannot set it, because only the writer can accept the risk.
 	RetryWrites *bool `yaml:"-" json:"-"`
 
+	// OwnerOnly makes a single listener refuse new connections, except those of this process's user, of root, and
+	// of the user in SUDO_UID. It applies to a loopback address and to an abstract Unix socket, and not in a pod.
+	// If the system cannot say who connects, the listener logs a warning and serves all users. kuberelay proxy
+	// sets it unless --all-users is given. A configuration file cannot set it.
+	OwnerOnly bool `yaml:"-" json:"-"`
+
 	// HTTP2 enables HTTP/2 over TLS, so that a client's requests and watches share one connection.
 	// Exec, attach and port-forward always use HTTP/1.1. Default true.
 	HTTP2 bool `yaml:"http2"`

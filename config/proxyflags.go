@@ -55,6 +55,8 @@ type ProxyFlags struct {
 
 	KeepAlive time.Duration // --keepalive: see Listener.KeepAlive
 
+	AllUsers bool // --all-users: the opposite of Listener.OwnerOnly
+
 	Servers         []string // --servers: URLs of further API servers
 	DiscoverServers bool     // --discover-servers
 	Policy          string   // --policy: a balancer.Policy
@@ -167,6 +169,7 @@ func (f ProxyFlags) listener() (Listener, error) {
 	l.StaticPrefix = withTrailingSlash(f.StaticPrefix)
 	l.AppendServerPath = f.AppendServerPath
 	l.KeepAlive = f.KeepAlive
+	l.OwnerOnly = !f.AllUsers
 	l.RetryWrites = &f.RetryWrites
 	return l, f.checkFilter(l.Filter)
 }
@@ -248,6 +251,9 @@ func (f ProxyFlags) warnings(server *url.URL, l Listener) []string {
 	}
 	if f.DisableFilter && f.UnixSocket == "" {
 		w = append(w, filter.DisabledWarning)
+	}
+	if f.AllUsers && f.UnixSocket != "" && !strings.HasPrefix(f.UnixSocket, "@") {
+		w = append(w, "--all-users has no effect on a socket file, which only its owner and root can use: share it with chmod")
 	}
 	if l.Filter.Relaxed() {
 		w = append(w, filter.RelaxedWarning)

@@ -56,6 +56,7 @@ func TestNoFlagsAreKubectlProxy(t *testing.T) {
 			APIPrefix:    "/",
 			StaticPrefix: "/static/",
 			RetryWrites:  new(false),
+			OwnerOnly:    true, // unlike kubectl proxy
 		}},
 		Log:   LogConfig{Level: "info", Format: "auto"},
 		Grace: 10 * time.Second,
@@ -117,6 +118,7 @@ func TestEachFlagReachesItsField(t *testing.T) {
 		f.AccessLog = true
 		f.Grace = 0
 		f.RetryWrites = true
+		f.AllUsers = true
 	})
 	l := c.Listeners[0]
 	want := Listener{
@@ -289,6 +291,9 @@ func TestWarnings(t *testing.T) {
 		{"a slash does not count as a path", "https://h/", func(*ProxyFlags) {}, nil},
 		{"no filter", "https://h", func(f *ProxyFlags) { f.DisableFilter = true }, []string{filter.DisabledWarning}},
 		{"no filter on a socket", "https://h", func(f *ProxyFlags) { f.DisableFilter, f.UnixSocket = true, "s" }, nil},
+		{"all users on a socket file", "https://h", func(f *ProxyFlags) { f.AllUsers, f.UnixSocket = true, "s" },
+			[]string{"--all-users has no effect on a socket file, which only its owner and root can use: share it with chmod"}},
+		{"all users on an abstract socket", "https://h", func(f *ProxyFlags) { f.AllUsers, f.UnixSocket = true, "@s" }, nil},
 		{"no rejected paths", "https://h", func(f *ProxyFlags) { f.RejectPaths = "" }, []string{filter.RelaxedWarning}},
 		{"no rejected methods on a socket", "https://h", func(f *ProxyFlags) { f.RejectMethods, f.UnixSocket = "", "s" }, []string{filter.RelaxedWarning}},
 		{"prefixes that match nothing", "https://h", func(f *ProxyFlags) { f.APIPrefix, f.StaticPrefix, f.StaticDir = "k8s", "www", "." },

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -37,6 +38,9 @@ type Options struct {
 	// Inherited are sockets that were opened for the daemon. A listener or the relay uses one if its
 	// address is systemd:NAME or equals the socket's address. The daemon does not close them.
 	Inherited listen.Inherited
+	// OptionalTLS is set by kuberelay autostart, whose proxy serves TLS and plain HTTP on one port. Other
+	// programs leave it nil, and use [config.Listener.TLS].
+	OptionalTLS *frontend.OptionalTLS
 	// Tracing creates a span for each request, unless it is nil. The caller exports the spans, and
 	// may do so after the daemon has stopped.
 	Tracing *proxy.Tracing

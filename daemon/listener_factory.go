@@ -38,7 +38,9 @@ type listenerFactory struct {
 
 func (f *listenerFactory) newListener(cfg *config.Configuration, c config.Listener) *frontend.Listener {
 	inherited := listen.SocketsFor(f.life.ctx, f.options.Inherited, c.Address, addressesOf(cfg))
-	return frontend.New(c, frontend.Options{Log: f.log, Inherited: inherited, Full: proxy.AnswerFull, Failed: f.life.fail})
+	return frontend.New(c, frontend.Options{
+		Log: f.log, Inherited: inherited, OptionalTLS: f.options.OptionalTLS, Full: proxy.AnswerFull, Failed: f.life.fail,
+	})
 }
 
 // losesSocket reports whether a listener at systemd:NAME has a socket that a configuration gives to another one.

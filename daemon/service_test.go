@@ -193,6 +193,7 @@ func (s *service) laptop(first *bastion, seeds ...*bastion) *laptop {
 func (s *service) proxy(l *laptop) *testdaemon.Relay {
 	s.t.Helper()
 	flags := config.DefaultProxyFlags()
+	flags.AllUsers = true // a network in memory has no users
 	flags.Port, flags.AppendServerPath, flags.AdminAddress = 0, true, "127.0.0.1:0"
 	cfg, _, err := flags.Configuration(config.Connection{
 		Load: func() (*rest.Config, error) { return rest.CopyConfig(&l.kubeconfig), nil },

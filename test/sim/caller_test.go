@@ -162,6 +162,7 @@ func (s *site) configuration() *config.Configuration {
 	}
 	front := &cfg.Listeners[0]
 	front.Address = "systemd:front"
+	front.OwnerOnly = false // the simulated network has no users
 	switch s.command {
 	case "passthrough":
 		front.Mode = config.Passthrough

@@ -138,6 +138,7 @@ func (s *stage) open(p stagePlan) {
 // proxyConfiguration is that of `kuberelay proxy` at the first host, or at all API servers.
 func (s *stage) proxyConfiguration() (*config.Configuration, error) {
 	flags := config.DefaultProxyFlags()
+	flags.AllUsers = true // the simulated network has no users
 	to := rest.Config{Host: s.servers[0].url(), BearerToken: probeToken, CAData: authority().pem}
 	if len(s.relays) > 0 {
 		to.Host, to.BearerToken = s.relays[0].advertiseURL(), tokenOf(clientName(0))

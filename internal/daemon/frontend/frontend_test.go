@@ -74,16 +74,20 @@ func (f *front) service(c config.Listener) *Service {
 	return s
 }
 
-func start(t testing.TB, c config.Listener) *front {
+func start(t testing.TB, c config.Listener, changes ...func(*Options)) *front {
 	t.Helper()
 	core, logs := observer.New(zap.DebugLevel)
 	f := &front{t: t, logs: logs}
-	f.Listener = New(c, Options{
+	o := Options{
 		Log: zap.New(core), Failed: func(err error) { t.Errorf("the listener has failed: %v", err) },
 		Full: func(w http.ResponseWriter, limit int) {
 			http.Error(w, fmt.Sprint("limit ", limit), http.StatusServiceUnavailable)
 		},
-	})
+	}
+	for _, change := range changes {
+		change(&o)
+	}
+	f.Listener = New(c, o)
 	if err := f.Update(f.service(c)); err != nil {
 		t.Fatal(err)
 	}

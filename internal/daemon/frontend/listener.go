@@ -36,6 +36,8 @@ type Options struct {
 	Log *zap.Logger
 	// Inherited are the sockets that systemd has passed.
 	Inherited listen.Inherited
+	// OptionalTLS is nil unless the listener serves both TLS and plain HTTP. It replaces the configuration's TLS.
+	OptionalTLS *OptionalTLS
 	// Full responds to a request when the listener is at its connection limit, which is passed as an argument.
 	Full func(w http.ResponseWriter, limit int)
 	// Failed is called when a socket breaks while it is served.
@@ -60,7 +62,7 @@ type Listener struct {
 	revocations atomic.Pointer[crl.Lists]  // in force for clients' certificates; nil: there are none
 
 	refusals  logthrottle.Throttle // log lines about refused connections
-	accepting sync.WaitGroup       // the sockets' accept loops, and the reading of PROXY headers
+	accepting sync.WaitGroup       // the sockets' accept loops, and the waits for PROXY headers and first bytes
 
 	refusedHeaders atomic.Uint64 // connections closed because of a PROXY header
 }
@@ -191,9 +193,10 @@ var (
 func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 	l.warnIfExposed()
 	for _, socket := range l.sockets {
+		admitted := l.forOwner(socket)
 		l.accepting.Add(1)
 		listenerGuard.GoLoopIn(ctx, work, func() {
-			err := l.serveAll(&proxyProtocolListener{socket, l})
+			err := l.serveSocket(admitted)
 			if !errors.Is(err, net.ErrClosed) { // by Close
 				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
 			}
@@ -201,9 +204,21 @@ func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 	}
 }
 
+// serveSocket serves one of the listener's sockets until Accept fails.
+func (l *Listener) serveSocket(socket net.Listener) error {
+	if l.options.OptionalTLS == nil {
+		return l.serveAll(&proxyProtocolListener{socket, l})
+	}
+	open, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	return l.serveAll(&optionalTLSListener{socket, l, open})
+}
+
 // serveAll serves the connections of a socket until Accept fails.
-func (l *Listener) serveAll(socket net.Listener) error {
-	return l.server.Serve(acceptGuard.Listener(listen.Prepared(l.limiter.Listen(l.passed.Divert(socket)), l.prepare)))
+func (l *Listener) serveAll(socket net.Listener) error { return l.serveAllWith(socket, l.prepare) }
+
+func (l *Listener) serveAllWith(socket net.Listener, prepare listen.Prepare) error {
+	return l.server.Serve(acceptGuard.Listener(listen.Prepared(l.limiter.Listen(l.passed.Divert(socket)), prepare)))
 }
 
 // warnIfExposed warns of a single listener that other machines can reach.

@@ -74,6 +74,12 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", "0") // net/http sends this, and so does kubectl proxy
 		return
 	}
+	if secure := l.options.OptionalTLS; secure != nil && r.TLS != nil {
+		if secure.admit(w, r) {
+			s.Handler.ServeHTTP(w, r)
+		}
+		return
+	}
 	if s.outdatesConnection(r) {
 		w.Header().Set("Connection", "close")
 	}

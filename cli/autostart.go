@@ -33,6 +33,10 @@ delete NAME, because the proxy needs it to connect. The proxy follows changes to
 NAME, even to another cluster. When you run --remove, a namespace that you
 selected in NAME-kuberelay is copied back to NAME.
 
+The new context uses TLS, so no other program can get its requests by taking the
+port. The proxy has only the credential of NAME, and refuses kubectl's --user,
+--token and --client-certificate. Use those with --context=NAME.
+
 The proxy has no terminal, so it cannot prompt you. When your login expires, run
 "kuberelay login", or run kubectl with the original context.
 
@@ -117,6 +121,7 @@ COMMAND --remove --context=staging`,
 }
 
 func installAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request) error {
+	request.Note = func(text string) { fmt.Fprintln(s.err, "warning:", message.OneLine(text)) }
 	p, current, err := user.Install(ctx, request)
 	if err != nil {
 		return err
@@ -130,7 +135,7 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 	if request.Lazy {
 		return nil
 	}
-	if err := p.Try(ctx); err != nil {
+	if err := user.Try(ctx, p); err != nil {
 		fmt.Fprintf(s.err, "warning: the proxy runs, but its first request failed: %s\n", message.OneLine(err.Error()))
 		return nil
 	}
@@ -233,7 +238,10 @@ func (p *program) activate(s streams, flags config.ProxyFlags, conn *connection)
 	if err != nil {
 		return err
 	}
-	if p.options.Inherited, err = autostart.OwnerOnly(inherited, os.Geteuid(), log); err != nil {
+	if user, err := autostart.Current(); err == nil { // without a home directory, autostart has set nothing up
+		p.options.OptionalTLS = user.TLS(inherited, log)
+	}
+	if p.options.Inherited, err = autostart.OwnerOnly(inherited, os.Geteuid(), p.options.OptionalTLS, log); err != nil {
 		return fmt.Errorf("--socket-activation: %w", err)
 	}
 	problem := func() string {

@@ -45,6 +45,7 @@ contexts: [{name: prod, context: {cluster: c}}, {name: dev, context: {cluster: c
 		{"autostart --all --remove", "Removed context \"dev-kuberelay\" and its proxy.\nRemoved context \"prod-kuberelay\"", 0},
 		{"autostart --all --remove", "Nothing is set up", 0},
 		{"proxy --socket-activation", "systemd has passed no socket", exitFailure},
+		{"proxy --socket-activation --all-users", "leave out --all-users", exitFailure},
 		{"proxy --socket-activation --port=1", "leave out --address, --port", exitFailure},
 	} {
 		cmd := command(t, "kuberelay", strings.Fields(step.args)...)

@@ -151,6 +151,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 
 	pipe := portforward.NewPipe()
 	cfg.Listeners[0].Address = "systemd:forward" // selects the pipe, which is passed as an inherited listener
+	cfg.Listeners[0].OwnerOnly = false           // no other process can reach the pipe
 	d, err := daemon.New(cfg, daemon.Options{
 		Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(),
 		Inherited: listen.Inherited{"forward": {pipe}}, Sleep: true,

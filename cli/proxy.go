@@ -27,8 +27,11 @@ const kubectlCodes = "kuberelay/kubectl-exit-codes"
 
 const proxyLong = `Run a local proxy to the Kubernetes API, like "kubectl proxy", with health
 checks, load balancing and failover across all of the cluster's API servers.
-Requests use the credential in your kubeconfig, so anyone who can reach the
-proxy has your permissions.
+
+Requests use the credential in your kubeconfig. On a loopback address, the proxy
+therefore serves only you and root, unless you pass --all-users. On any other
+address, in a pod, and on macOS and Windows, anyone who can reach the proxy has
+your permissions.
 
 The proxy uses the API server in the kubeconfig, the servers in --servers, and
 the endpoints of the Service default/kubernetes. It prefers the kubeconfig's,
@@ -84,6 +87,9 @@ func newProxy(s streams) *cobra.Command {
 			if activated && slices.ContainsFunc([]string{"address", "port", "unix-socket"}, cmd.Flags().Changed) {
 				return &usageError{cmd, errors.New("with --socket-activation, the socket unit has the address: leave out --address, --port and --unix-socket")}
 			}
+			if activated && flags.AllUsers {
+				return &usageError{cmd, errors.New("with --socket-activation, the proxy serves only its own user: leave out --all-users")}
+			}
 			flags.FollowKubeconfig = followsKubeconfig(cmd.Flags())
 			warnings := ignored.warnings()
 			if len(args) > 0 {
@@ -122,6 +128,9 @@ func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.IntVarP(&f.Port, "port", "p", f.Port, "The port on which to serve. Set to 0 to pick a random port.")
 	fs.StringVarP(&f.UnixSocket, "unix-socket", "u", f.UnixSocket,
 		"Unix socket on which to serve, instead of a port. @NAME is a socket in Linux's abstract namespace.")
+	fs.BoolVar(&f.AllUsers, "all-users", f.AllUsers,
+		"If true, serve every user of this machine with your permissions, as kubectl proxy does. If false, a loopback "+
+			"address or abstract socket serves only you and root.")
 	fs.StringVar(&f.APIPrefix, "api-prefix", f.APIPrefix,
 		"Prefix to serve the proxied API under. It is stripped before a request is forwarded, unless it begins with /api.")
 	fs.BoolVar(&f.AppendServerPath, "append-server-path", f.AppendServerPath,
@@ -234,6 +243,7 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	}
 	if activated {
 		cfg.Listeners[0].Address = "systemd:" + autostart.SocketName
+		cfg.Listeners[0].OwnerOnly = false // its sockets apply a stricter rule
 		// Do not warn that exec is allowed: only the owner can connect, who could also exec without the proxy.
 		more = slices.DeleteFunc(more, func(w string) bool { return w == filter.RelaxedWarning })
 	}
@@ -248,7 +258,7 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	p.log = log
 	p.options = daemon.Options{
 		Log: log, Level: level, Version: version(), Tracing: traces.forRequests(), CacheDirectory: cacheDirectory(),
-		Inherited: p.options.Inherited, Sleep: true,
+		Inherited: p.options.Inherited, OptionalTLS: p.options.OptionalTLS, Sleep: true,
 	}
 	contextName, _, _ := conn.currentContext() // the daemon reports an unusable kubeconfig
 	p.served = func(d *daemon.Daemon) error {

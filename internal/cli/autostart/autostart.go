@@ -25,6 +25,8 @@ import (
 // Ports are chosen below Linux's ephemeral port range, and below Kubernetes' NodePort range.
 const firstPort, ports = 20000, 10000
 
+const loopback = "127.0.0.1"
+
 // notInUnit matches the characters of a context name that are replaced in a unit name.
 var notInUnit = lazyregexp.New(`[^A-Za-z0-9_]+`)
 
@@ -33,21 +35,23 @@ type Proxy struct {
 	Original   string `json:"context"`    // the context that the proxy uses
 	Kubeconfig string `json:"kubeconfig"` // the file with the context that points at the proxy
 	Port       int    `json:"port"`
-	Unit       string `json:"-"` // without .socket or .service
-	Warning    string `json:"-"` // what [User.Remove] could not do
+	TLS        bool   `json:"tls,omitempty"` // the proxy has a certificate; false if v0.15.0 or earlier has set it up
+	Unit       string `json:"-"`             // without .socket or .service
+	Warning    string `json:"-"`             // what [User.Remove] could not do
 }
 
 // Context is the name of the context, and of the cluster, that points at the proxy.
 func (p Proxy) Context() string { return p.Original + "-kuberelay" }
 
 // Address is the proxy's HOST:PORT.
-func (p Proxy) Address() string { return "127.0.0.1:" + strconv.Itoa(p.Port) }
+func (p Proxy) Address() string { return loopback + ":" + strconv.Itoa(p.Port) }
 
 // Journal is the command that shows the proxy's log.
 func (p Proxy) Journal() string { return "journalctl --user -u " + p.service() }
 
 func (p Proxy) socket() string  { return p.Unit + ".socket" }
 func (p Proxy) service() string { return p.Unit + ".service" }
+func (p Proxy) pem() string     { return p.Unit + ".pem" }
 
 // Request selects a context.
 type Request struct {
@@ -58,6 +62,8 @@ type Request struct {
 	Usable func(context string) error
 	// Lazy leaves the start of the proxy, and so of an exec plugin, to the first request.
 	Lazy bool
+	// Note, unless it is nil, is told what Install means for the person's own contexts that lead to the proxy.
+	Note func(string)
 }
 
 // Contexts returns the names of the contexts that do not point at a proxy. If setUp is true, it instead
@@ -148,12 +154,23 @@ func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, er
 	if !utf8.Valid(service) || strings.Contains(p.Original, "\x00") {
 		return p, false, errors.New("systemd takes only UTF-8 without NUL: check the context's name, the paths of the kubeconfig and of kuberelay, and PATH")
 	}
+	p.TLS = true
+	cert, err := u.certificateFor(p)
+	if err != nil {
+		return p, false, fmt.Errorf("cannot create the proxy's certificate: %w", err)
+	}
+	files := map[string][]byte{p.socket(): socketUnit(p), p.service(): service, p.pem(): cert.text}
 	var undo []func() error
-	if err = u.start(ctx, p, service, r.Lazy, &undo); err == nil {
-		_, err = userfile.EditKubeconfig(p.Kubeconfig, func(file *api.Config) { k.add(file, p) })
+	if err = u.start(ctx, p, files, r.Lazy, &undo); err == nil {
+		_, err = userfile.EditKubeconfig(p.Kubeconfig, func(file *api.Config) { k.add(file, p, cert.ca) })
 	}
 	if err != nil {
 		return p, false, errors.Join(err, u.rollBack(context.WithoutCancel(ctx), p, before.Unit != "", undo))
+	}
+	for _, note := range k.adoptContexts(p) {
+		if r.Note != nil {
+			r.Note(note)
+		}
 	}
 	return p, Original(k.Config, k.CurrentContext) == p.Original, nil
 }
@@ -190,13 +207,20 @@ func (u User) port(ctx context.Context, p Proxy, wanted, offset int, others []Pr
 		firstPort, firstPort+ports-1)
 }
 
-// start writes and starts the units, and appends functions that restore the files to undo. Unless lazy is
-// set, it also starts the service, so that a failure shows now and not at the first request.
-func (u User) start(ctx context.Context, p Proxy, service []byte, lazy bool, undo *[]func() error) error {
+// start writes the files, by their names, and starts the units. It appends functions that restore the files to undo.
+// Unless lazy is set, it also starts the service, so that a failure shows now and not at the first request.
+func (u User) start(ctx context.Context, p Proxy, files map[string][]byte, lazy bool, undo *[]func() error) error {
 	if err := os.MkdirAll(u.Units, 0o750); err != nil {
 		return err
 	}
-	for name, text := range map[string][]byte{p.socket(): socketUnit(p), p.service(): service} {
+	reopen, err := makePrivate(u.certificateFile(p))
+	if err != nil {
+		return err
+	}
+	if reopen != nil {
+		defer func() { *undo = append(*undo, reopen) }() // last, since restoring the content sets the mode too
+	}
+	for name, text := range files {
 		restore, err := userfile.Replace(filepath.Join(u.Units, name), text)
 		if err != nil {
 			return err
@@ -251,7 +275,7 @@ func (u User) rollBack(ctx context.Context, p Proxy, existed bool, undo []func()
 	return nil
 }
 
-// Remove stops a proxy, and deletes its units and its context. If there were neither, the
+// Remove stops a proxy, and deletes its units, its certificate and its context. If there were neither, the
 // result has no Kubeconfig.
 func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
 	k, p, _, err := u.find(r)
@@ -276,7 +300,7 @@ func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
 		_ = u.run(context.WithoutCancel(ctx), []string{"start", p.socket()}) // err says what is wrong with systemd
 		return p, errors.Join(err, undo())
 	}
-	for _, name := range []string{p.service(), p.socket()} { // the socket unit last: a repeated Remove needs its record
+	for _, name := range []string{p.pem(), p.service(), p.socket()} { // the socket unit last: a repeated Remove needs its record
 		if err := os.Remove(filepath.Join(u.Units, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return p, err
 		}

@@ -131,7 +131,7 @@ func TestInstallRepeatAndRemove(t *testing.T) {
 	original := m.kubeconfig()
 	p := m.install(m.request(""))
 	k := m.kubeconfig()
-	if c := k.Contexts[k.CurrentContext]; k.CurrentContext != "prod-kuberelay" || c.Namespace != "team" || k.AuthInfos[c.AuthInfo] == nil || c.AuthInfo == "u" || k.Clusters[c.Cluster].Server != "http://"+p.Address() {
+	if c := k.Contexts[k.CurrentContext]; k.CurrentContext != "prod-kuberelay" || c.Namespace != "team" || k.AuthInfos[c.AuthInfo] == nil || c.AuthInfo == "u" || k.Clusters[c.Cluster].Server != "https://"+p.Address() {
 		t.Errorf("the current context is %s: %+v", k.CurrentContext, c)
 	}
 	before := m.state()
@@ -160,24 +160,6 @@ func TestInstallRepeatAndRemove(t *testing.T) {
 	}
 	if p, err := m.Remove(t.Context(), m.request("")); err != nil || p.Kubeconfig != "" {
 		t.Errorf("removed again: %+v, %v", p, err)
-	}
-}
-
-func TestOnlyAnEmptyUserIsGivenToTheContext(t *testing.T) {
-	const name = "prod-kuberelay"
-	for want, users := range map[string]map[string]*api.AuthInfo{name: {}, "": {name: {Token: "the person's own"}}} {
-		m := newMachine(t)
-		m.install(m.request(""))
-		_, err := userfile.EditKubeconfig(m.file, func(k *api.Config) { k.Contexts[name].AuthInfo, k.AuthInfos = "", users }) // as v0.5.0 wrote it
-		must(t, err)
-		m.install(m.request(""))
-		if got := m.kubeconfig().Contexts[name].AuthInfo; got != want {
-			t.Errorf("the context has the user %q, want %q", got, want)
-		}
-		_, err = m.Remove(t.Context(), m.request(""))
-		if left := m.kubeconfig().AuthInfos; err != nil || len(left) != len(users) {
-			t.Errorf("%d users are left, want %d: %v", len(left), len(users), err)
-		}
 	}
 }
 
@@ -261,7 +243,7 @@ func TestAPortThatWasTakenMeanwhileIsLeft(t *testing.T) {
 	l, err := net.Listen("tcp", p.Address())
 	must(t, err)
 	defer l.Close()
-	if moved := m.install(m.request("")); moved.Port == p.Port || m.kubeconfig().Clusters[p.Context()].Server != "http://"+moved.Address() {
+	if moved := m.install(m.request("")); moved.Port == p.Port || m.kubeconfig().Clusters[p.Context()].Server != "https://"+moved.Address() {
 		t.Errorf("%+v, after %+v", moved, p)
 	}
 }

@@ -2,10 +2,7 @@ package autostart
 
 import (
 	"net"
-	"net/http"
 	"sync"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -56,8 +53,7 @@ func (l ownedListener) await(problem func() string) {
 			l.held <- c
 			return
 		}
-		l.refusals <- struct{}{} // wait for a slot: the owner always gets a response
-		l.respond(c, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "kuberelay: "+text)
+		l.gate.Unavailable(c, text)
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 // extension marks the contexts, clusters and users that this package has added.
-const extension = "kuberelay/autostart"
+const extension = kubecred.AutostartExtension
 
 // mark is the content of the extension.
 type mark struct {
@@ -146,25 +146,19 @@ func (p Proxy) isShadowedBy(c *api.Context) bool {
 }
 
 // add adds p's context to a kubeconfig file. If the original context is current, p's context becomes current.
-func (k kubeconfig) add(file *api.Config, p Proxy) {
+func (k kubeconfig) add(file *api.Config, p Proxy, ca []byte) {
 	cluster := cmp.Or(file.Clusters[p.Context()], &api.Cluster{Extensions: mark{Original: p.Original}.extensions()})
-	cluster.Server = "http://" + p.Address()
-	cluster.InsecureSkipTLSVerify = true // the official JavaScript client refuses http:// without it
+	cluster.Server = "https://" + p.Address()
+	cluster.InsecureSkipTLSVerify = false
+	cluster.CertificateAuthority = ""
+	cluster.CertificateAuthorityData = ca
+	cluster.TLSServerName = ""
 	file.Clusters[p.Context()] = cluster
 	if file.Contexts[p.Context()] == nil { // else the user may have chosen a namespace since
 		m := mark{p.Original, new(k.Contexts[p.Original].Namespace)}
 		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: *m.Namespace, Extensions: m.extensions()}
 	}
-	// kubectl accepts a context without a user, but libraries such as kr8s do not. If the person already has
-	// a user entry of that name, do not use it: its credential must not be sent to the port.
-	c := file.Contexts[p.Context()]
-	user := k.AuthInfos[p.Context()]
-	if user == nil || originalOf(user.Extensions) == p.Original {
-		c.AuthInfo = cmp.Or(c.AuthInfo, p.Context())
-		if file.AuthInfos[p.Context()] == nil {
-			file.AuthInfos[p.Context()] = &api.AuthInfo{Extensions: mark{Original: p.Original}.extensions()}
-		}
-	}
+	k.addPlaceholder(file, p)
 	if k.CurrentContext == p.Original {
 		file.CurrentContext = p.Context()
 	}
@@ -240,7 +234,7 @@ func removeFrom(file *api.Config, p Proxy) {
 	if c := file.Clusters[p.Context()]; c != nil && originalOf(c.Extensions) == p.Original {
 		delete(file.Clusters, p.Context())
 	}
-	if user := file.AuthInfos[p.Context()]; user != nil && originalOf(user.Extensions) == p.Original {
-		delete(file.AuthInfos, p.Context())
-	}
+	maps.DeleteFunc(file.AuthInfos, func(name string, user *api.AuthInfo) bool {
+		return p.isPlaceholder(user) || name == p.Context() && originalOf(user.Extensions) == p.Original
+	})
 }

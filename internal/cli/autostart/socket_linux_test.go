@@ -1,6 +1,7 @@
 package autostart
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
@@ -12,29 +13,68 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
-	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
-// serve serves a handler on a socket that belongs to uid.
-func serve(t *testing.T, uid int, log *zap.Logger, handler http.HandlerFunc) Proxy {
+// activated is a proxy whose socket systemd has opened.
+type activated struct {
+	Proxy
+	user   User
+	in     listen.Inherited
+	secure *frontend.OptionalTLS
+}
+
+// activate returns a proxy whose socket belongs to uid.
+func activate(t *testing.T, uid int, log *zap.Logger) activated {
 	t.Helper()
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	defer socket.Close()
-	in, err := OwnerOnly(listen.Inherited{"any.socket": {socket}}, uid, log)
+	t.Cleanup(func() { socket.Close() })
+	m := newMachine(t)
+	a := activated{Proxy: m.install(m.request("")), user: m.User}
+	a.secure = m.TLS(listen.Inherited{"any.socket": {boundTo{port: a.Port}}}, log)
+	a.Port = socket.Addr().(*net.TCPAddr).Port
+	a.in, err = OwnerOnly(listen.Inherited{"any.socket": {socket}}, uid, a.secure, log)
 	must(t, err)
-	opened, err := in.Listen(t.Context(), "systemd:"+SocketName, listen.Options{})
+	return a
+}
+
+// serve serves a handler over TLS.
+func (a activated) serve(t *testing.T, handler http.HandlerFunc) activated {
+	t.Helper()
+	opened, err := a.in.Listen(t.Context(), "systemd:"+SocketName, listen.Options{})
 	must(t, err)
 	server := &httptest.Server{Listener: opened[0], Config: &http.Server{Handler: handler}}
-	server.Start()
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{a.secure.Certificate}}
+	server.StartTLS()
 	t.Cleanup(server.Close)
-	return Proxy{Port: socket.Addr().(*net.TCPAddr).Port}
+	return a
+}
+
+func (a activated) try(t *testing.T) error { return a.user.Try(t.Context(), a.Proxy) }
+
+func TestTheContextTrustsNoOtherProgramAtItsPort(t *testing.T) {
+	own := activate(t, os.Geteuid(), zap.NewNop())
+	other := activate(t, os.Geteuid(), zap.NewNop())
+	own.Port = other.serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the other proxy got a request") }).Port
+	wantError(t, own.try(t), "unknown authority")
+}
+
+func TestASystemThatCannotNameUsersIsReportedAtTheStart(t *testing.T) {
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer socket.Close()
+	core, logs := observer.New(zap.WarnLevel)
+	_, err = OwnerOnly(listen.Inherited{"any.socket": {struct{ net.Listener }{socket}}}, 0, nil, zap.New(core))
+	if err != nil || logs.FilterMessageSnippet("cannot say which user connects").Len() != 1 {
+		t.Errorf("%v, and the log has %v", err, logs.All())
+	}
 }
 
 func TestOtherUsersAreRefused(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
-	p := serve(t, os.Geteuid()+1, zap.New(core), func(http.ResponseWriter, *http.Request) { t.Error("the request was served") })
+	p := activate(t, os.Geteuid()+1, zap.New(core)).serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the request was served") })
 	response, err := http.Get("http://" + p.Address())
 	must(t, err)
 	defer response.Body.Close()
@@ -45,7 +85,7 @@ func TestOtherUsersAreRefused(t *testing.T) {
 	if got := response.Header.Get("Warning"); !strings.Contains(got, "this port is for user ID") {
 		t.Errorf("the warning is %q, want the reason, which kubectl drops during discovery", got)
 	}
-	_, err = OwnerOnly(nil, 0, zap.NewNop())
+	_, err = OwnerOnly(nil, 0, nil, zap.NewNop())
 	wantError(t, err, "no socket")
 }
 
@@ -57,10 +97,10 @@ func TestTheOwnerIsServedAndTrySaysWhatIsWrong(t *testing.T) {
 		{200, "{}", ""}, {403, `{"kind":"Status"}`, ""}, {403, `{"Message":"unknown token"}`, "unknown token"},
 		{503, `{"message":"log in"}`, "log in"}, {502, "<html>", "502 Bad Gateway"},
 	} {
-		err := serve(t, os.Geteuid(), zap.NewNop(), func(w http.ResponseWriter, _ *http.Request) {
+		err := activate(t, os.Geteuid(), zap.NewNop()).serve(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(tc.code)
 			_, _ = io.WriteString(w, tc.body)
-		}).Try(t.Context())
+		}).try(t)
 		if tc.want == "" {
 			must(t, err)
 		} else {
@@ -69,39 +109,20 @@ func TestTheOwnerIsServedAndTrySaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestAPanicInARefusalClosesTheConnectionAndFreesItsSlot(t *testing.T) {
-	o := &owner{log: zap.NewNop(), refusals: make(chan struct{}, 1)}
-	client, server := net.Pipe()
-	plant.At(t, "refusal of another user")
-	o.refuse(server, "planted")
-	if answer, err := io.ReadAll(client); err != nil || len(answer) > 0 {
-		t.Errorf("read %q, %v, want the connection's end", answer, err)
-	}
-	o.refusals <- struct{}{} // blocks unless the slot is free again
-}
-
 func TestAwaitAnswersUntilTheProblemIsGoneAndLosesNoConnection(t *testing.T) {
-	socket, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer socket.Close()
-	in, err := OwnerOnly(listen.Inherited{"any.socket": {socket}}, os.Geteuid(), zap.NewNop())
-	must(t, err)
+	a := activate(t, os.Geteuid(), zap.NewNop())
 	problems := make(chan string, 1)
 	problems <- "no context"
 	close(problems)
 	tried := make(chan error, 2)
 	go func() {
 		for range 2 {
-			tried <- Proxy{Port: socket.Addr().(*net.TCPAddr).Port}.Try(t.Context())
+			tried <- a.try(t)
 		}
 	}()
-	must(t, Await(in, func() string { return <-problems }))
+	must(t, Await(a.in, func() string { return <-problems }))
 	wantError(t, <-tried, "kuberelay: no context")
 
-	opened, err := in.Listen(t.Context(), "systemd:"+SocketName, listen.Options{})
-	must(t, err)
-	server := &httptest.Server{Listener: opened[0], Config: &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}}
-	server.Start()
-	defer server.Close()
+	a.serve(t, func(http.ResponseWriter, *http.Request) {})
 	must(t, <-tried)
 }

@@ -84,8 +84,16 @@ func (u User) checkLoaded(ctx context.Context, p Proxy) error {
 	return err
 }
 
-// State says in a few words what a proxy is doing.
+// State says in a few words what a proxy is doing, and whether its context is unprotected.
 func (u User) State(ctx context.Context, p Proxy) (string, error) {
+	state, err := u.unitState(ctx, p)
+	if problem := u.tlsProblem(p); problem != "" {
+		state += "; " + problem + ": run " + p.again()
+	}
+	return state, err
+}
+
+func (u User) unitState(ctx context.Context, p Proxy) (string, error) {
 	if err := u.Reachable(ctx); err != nil {
 		return "", err
 	}

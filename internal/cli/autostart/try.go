@@ -2,6 +2,7 @@ package autostart
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 
@@ -17,14 +19,20 @@ const tryTimeout = 10 * time.Second
 
 // Try sends a request through the proxy, and returns an error if kubectl would not reach the cluster now.
 // An API server's 403 counts as success, because the user's policy may allow very little.
-func (p Proxy) Try(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.Address()+"/version", http.NoBody)
+func (u User) Try(ctx context.Context, p Proxy) error {
+	cert, err := u.readCertificate(p)
 	if err != nil {
 		return err
 	}
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+p.Address()+"/version", http.NoBody)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Authorization", "Bearer "+kubecred.AutostartPlaceholder)
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: cert.roots, MinVersion: tls.VersionTLS12}}
+	response, err := transport.RoundTrip(request)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no response within %v. If the context's exec plugin waits for a login, log in with kubectl --context=%q version",
 			tryTimeout, p.Original)

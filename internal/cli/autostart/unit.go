@@ -3,6 +3,7 @@ package autostart
 import (
 	_ "embed" // the templates
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -90,13 +91,15 @@ func quote(text string) string {
 // argument is quote for a command line, in which systemd also expands variables.
 func argument(text string) string { return quote(strings.ReplaceAll(text, "$", "$$")) }
 
-// List returns the proxies that have been set up, for all kubeconfigs.
+// List returns the proxies that have been set up, for all kubeconfigs. With an error about some units, it
+// still returns the others.
 func (u User) List() ([]Proxy, error) {
 	entries, err := os.ReadDir(u.Units)
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
 	}
 	var all []Proxy
+	var errs []error
 	for _, entry := range entries {
 		name, isSocket := strings.CutSuffix(entry.Name(), ".socket")
 		if !isSocket || !strings.HasPrefix(name, unitPrefix) {
@@ -105,7 +108,8 @@ func (u User) List() ([]Proxy, error) {
 		path := filepath.Join(u.Units, entry.Name())
 		text, err := os.ReadFile(path)
 		if err != nil {
-			return nil, err
+			errs = append(errs, err)
+			continue
 		}
 		first, _, _ := strings.Cut(string(text), "\n")
 		record, ours := strings.CutPrefix(first, recordPrefix)
@@ -114,9 +118,10 @@ func (u User) List() ([]Proxy, error) {
 		}
 		p := Proxy{Unit: name}
 		if err := json.Unmarshal([]byte(record), &p); err != nil {
-			return nil, fmt.Errorf("%s:1 is damaged (%w): delete the file, and run kuberelay autostart again", path, err)
+			errs = append(errs, fmt.Errorf("%s:1 is damaged (%w): delete the file, and run kuberelay autostart again", path, err))
+			continue
 		}
 		all = append(all, p)
 	}
-	return all, nil
+	return all, errors.Join(errs...)
 }

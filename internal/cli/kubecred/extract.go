@@ -174,6 +174,9 @@ func newSource(k *api.Config, name string, readerFor func(kubeconfig string) rea
 	if err != nil {
 		return nil, err
 	}
+	if err := CheckNotAutostart(k, name); err != nil {
+		return nil, err
+	}
 	chosen := k.Contexts[name]
 	if k.Clusters[chosen.Cluster] == nil || k.AuthInfos[chosen.AuthInfo] == nil {
 		return nil, fmt.Errorf("the context %.100q lacks its cluster or its user: choose another with --context", name)

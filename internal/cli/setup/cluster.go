@@ -46,6 +46,9 @@ func connect(o *Options) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := kubecred.CheckNotAutostart(raw, name); err != nil {
+		return nil, err
+	}
 	chosen := raw.Contexts[name]
 	source := kubecred.Describe(o.Admin)
 	if raw.Clusters[chosen.Cluster] == nil {

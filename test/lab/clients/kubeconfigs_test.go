@@ -72,8 +72,8 @@ print --listener=kubectl --client-certificate=$PWD/certificate.pem --client-key=
 	return []string{"init", "login", "uid", "oidc", "certificate", "certificate-files"}
 }
 
-// kubeconfigOfAutostart returns a file that autostart has changed. A script and a plain proxy stand in
-// for systemd; test/lab/systemd/user has the real one.
+// kubeconfigOfAutostart returns a file that autostart has changed. A script stands in for systemctl, and
+// the test passes the socket; test/lab/systemd/user has the real one.
 func kubeconfigOfAutostart(s *shell) string {
 	address, err := launch.FreeAddress("127.0.0.1:0")
 	check(s.t, err)
@@ -81,6 +81,12 @@ func kubeconfigOfAutostart(s *shell) string {
 	s.write("autostart", read(s.t, cluster.Kubeconfig()))
 	s.write("fake/systemctl", "#!/bin/sh\necho \"$HOME/.config/systemd/user/$5\"\n")
 	s.run("chmod +x fake/systemctl; PATH=$PWD/fake:$PATH kuberelay autostart --kubeconfig=autostart --port="+port, "It is the current context")
-	s.start(proxyCommand() + " --port=" + port).await("Starting to serve")
+	socket, err := net.Listen("tcp", address)
+	check(s.t, err)
+	defer socket.Close()
+	inherited, err := socket.(*net.TCPListener).File()
+	check(s.t, err)
+	defer inherited.Close()
+	s.start("LISTEN_PID=$$ LISTEN_FDS=1 exec "+proxyCommand()+" --socket-activation", inherited).await("Starting to serve")
 	return "autostart"
 }

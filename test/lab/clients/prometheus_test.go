@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"testing"
 
@@ -19,7 +20,10 @@ rule_files: [rules.yml]
 // notice the dead API server.
 func TestClientPrometheus(t *testing.T) {
 	install(t, "prometheus")
-	bothWays(t, func(t *testing.T, r *relay) {
+	asInTheManual := func(t *testing.T) *relay {
+		return startProxyWith(t, strings.TrimPrefix(recipe(t, "proxy --all-users"), "kuberelay proxy"))
+	}
+	bothWaysWith(t, asInTheManual, func(t *testing.T, r *relay) {
 		job := r.recipe("api_server:") + r.recipe("relabel_configs:")
 		if r.tls != "" {
 			job = r.recipe("credentials_file:") + strings.ReplaceAll(r.recipe("relabel_configs:"), r.plain, r.tls)
@@ -27,7 +31,7 @@ func TestClientPrometheus(t *testing.T) {
 		r.write("prometheus.yml", job+fmt.Sprintf(prometheusFormat, r.admin))
 		r.write("rules.yml", read(t, "../../../deploy/prometheus/kuberelay.rules.yml"))
 		address := "127.0.0.1:" + freePort(t)
-		prometheus := r.start("prometheus --web.listen-address=" + address)
+		prometheus := r.start(asAnotherUser() + "prometheus --web.listen-address=" + address)
 		scraped := func(pod string) {
 			r.createPod(pod, object{"containerPort": 8080})
 			prometheus.until(holds(address, fmt.Sprintf(`shop_open{instance="%s/%s:8080"}`, r.namespace, pod)))
@@ -43,6 +47,15 @@ func TestClientPrometheus(t *testing.T) {
 		check(t, cluster.Do(t.Context(), http.MethodDelete, r.in("pods"), nil, nil))
 		prometheus.until(holds(address, `absent(shop_open)`))
 	})
+}
+
+// asAnotherUser returns what root writes before a command to give it a user of its own, as a package does. The
+// command can still open the test's files.
+func asAnotherUser() string {
+	if os.Geteuid() != 0 {
+		return ""
+	}
+	return "setpriv --reuid=61003 --regid=61003 --clear-groups --inh-caps=+dac_override --ambient-caps=+dac_override "
 }
 
 // holds returns a check that a query has a result.

@@ -29,8 +29,11 @@ type relay struct {
 }
 
 // bothWays runs a test through kuberelay proxy and through kuberelay serve.
-func bothWays(t *testing.T, test func(*testing.T, *relay)) {
-	for i, start := range []func(*testing.T) *relay{startProxy, startServe} {
+func bothWays(t *testing.T, test func(*testing.T, *relay)) { bothWaysWith(t, startProxy, test) }
+
+// bothWaysWith is bothWays with another proxy.
+func bothWaysWith(t *testing.T, proxy func(*testing.T) *relay, test func(*testing.T, *relay)) {
+	for i, start := range []func(*testing.T) *relay{proxy, startServe} {
 		t.Run([]string{"proxy", "serve"}[i], func(t *testing.T) {
 			r := start(t)
 			test(t, r)
@@ -68,8 +71,13 @@ func proxyCommand() string {
 
 func startProxy(t *testing.T) *relay {
 	t.Helper()
+	return startProxyWith(t, recipe(t, "--reject-paths"))
+}
+
+func startProxyWith(t *testing.T, flags string) *relay {
+	t.Helper()
 	r := newRelay(t, proxyUser)
-	r.plain = r.launch(proxyCommand() + " --port=0 " + recipe(t, "--reject-paths")).await(`Starting to serve on (\S+)\n`)
+	r.plain = r.launch(proxyCommand() + " --port=0 " + flags).await(`Starting to serve on (\S+)\n`)
 	r.run(r.recipe("kubectl config use-context relay"), `web +1/1`)
 	return r
 }

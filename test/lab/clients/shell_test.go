@@ -68,14 +68,16 @@ type process struct {
 	log    string // the file with its standard output and error
 }
 
-// start starts a script. It is killed with its children when the test ends.
-func (s *shell) start(script string) *process {
+// start starts a script. It is killed with its children when the test ends. The files
+// become its descriptors from 3 on.
+func (s *shell) start(script string, files ...*os.File) *process {
 	s.t.Helper()
 	log, err := os.CreateTemp(s.dir, "output-")
 	check(s.t, err)
 	defer log.Close()
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.dir, s.env, log, log
+	cmd.ExtraFiles = files
 	p := &process{t: s.t, script: script, log: log.Name()}
 	p.stdin, err = cmd.StdinPipe()
 	check(s.t, err)

@@ -89,7 +89,7 @@ func TestAutostart(t *testing.T) {
 			t.Error("the first request failed")
 		}
 		server = "http://" + address.FindString(out)
-		l.want(t, server, "kubectl", "config", "view", "--minify")
+		l.want(t, "https://"+address.FindString(out), "kubectl", "config", "view", "--minify")
 		l.want(t, "pod/shell", "kubectl", "get", "pods", "--output=name")
 		l.want(t, "running", "kuberelay", "autostart", "--list")
 	})
@@ -104,7 +104,9 @@ func TestAutostart(t *testing.T) {
 	step("port-forward", l.forwards)
 	step("other users, root and web pages are refused", func(t *testing.T) {
 		for _, uid := range []string{stranger, "0"} {
-			l.refused(t, uid, "this port is for user ID "+owner+" alone", "kubectl", "--kubeconfig=/dev/null", "--server="+server, "get", "--raw=/api")
+			refusal := "this port is for user ID " + owner + " alone"
+			l.refused(t, uid, refusal, "kubectl", "--kubeconfig=/dev/null", "--server="+server, "get", "--raw=/api")
+			l.refused(t, uid, refusal, "kubectl", "--kubeconfig="+filepath.Join(l.bin, "config"), "get", "--raw=/api")
 		}
 		l.want(t, "APIVersions", "curl", "-fsS", server+"/api")
 		l.refused(t, owner, "403", "curl", "-fsS", "-H", "Origin: https://example.org", server+"/api")
@@ -137,7 +139,7 @@ func TestAutostart(t *testing.T) {
 		advice := " kuberelay login --kubeconfig=" + l.home + "/.kube/config --context=sso in a terminal"
 		l.want(t, advice, "kuberelay", "autostart", "--context=sso")
 		l.refused(t, owner, advice, "kubectl", "--context=sso-kuberelay", "get", "pods")
-		if out := l.want(t, "503", "sh", "-c", `curl -si $(kubectl config view --minify --context=sso-kuberelay -o 'jsonpath={..server}')/api`); strings.Contains(out, "Retry-After") {
+		if out := l.want(t, "503", "sh", "-c", `curl -si $(kubectl config view --minify --context=sso-kuberelay -o 'jsonpath={..server}' | sed s/https/http/)/api`); strings.Contains(out, "Retry-After") {
 			t.Error("kubectl is told to wait and repeat the request")
 		}
 		l.want(t, "not logged in to https://127.0.0.1:1", "kuberelay", "logout", "--context=sso-kuberelay")

@@ -146,6 +146,10 @@ overhead) ## Whole commands and a large team cost little more than their baselin
 	read -r _ commit < <(grep -m1 '^v' hack/releases.txt)
 	go run ./test/bench -overhead -before="$commit" "$@"
 	;;
+connections) ## A new connection costs at most 10% more than in the last release.
+	read -r _ commit < <(grep -m1 '^v' hack/releases.txt)
+	go run ./test/bench -connections -before="$commit" "$@"
+	;;
 mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
 	go -C test/lab/systemd test -count=1 -tags=mutants ./deadlock
 	go test -count=1 -timeout=2h -v -tags=mutants,slow -run='^TestMutants' "$@" ./test/sim -args -mutants="${MUTANTS:-.}"

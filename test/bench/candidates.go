@@ -111,7 +111,7 @@ func (c config) needs(program string) bool {
 	if c.overhead {
 		return program == kubectl || program == haproxy
 	}
-	return !c.soak && !c.scale && c.profile == "" && slices.ContainsFunc(c.selected(), func(p part) bool {
+	return !c.soak && !c.scale && !c.connections && c.profile == "" && slices.ContainsFunc(c.selected(), func(p part) bool {
 		return p.client != "" && (program == p.client || program == nginx) ||
 			slices.ContainsFunc(p.proxies, func(name string) bool { return slices.Contains(programsOf(name), program) })
 	})

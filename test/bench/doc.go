@@ -45,5 +45,8 @@
 // With -overhead, whole kubectl commands, kuberelay credential and a large team are each compared with
 // a baseline, and must stay within a multiple of its CPU time: see overhead.go.
 //
+// With -connections, a new connection to kuberelay proxy may cost at most -max-growth times the CPU
+// time that it does with -before: see connections.go.
+//
 // It needs Linux. The part distance also needs iproute2, /dev/net/tun, and root or user namespaces.
 package main

@@ -33,6 +33,7 @@ type config struct {
 	watches            int
 	soak, scale        bool
 	overhead           bool
+	connections        bool
 	rate               int // requests a second of the soak
 	json, page         string
 	profile            string // file for a CPU profile
@@ -99,12 +100,13 @@ func parseFlags(args []string) (config, error) {
 	fs.DurationVar(&c.warmUp, "warm-up", 200*time.Millisecond, "before each measurement")
 	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy can use only the first")
 	fs.BoolVar(&c.check, "check", false, "exit with status 1 when a limit is exceeded")
-	fs.Float64Var(&c.maxGrowth, "max-growth", 1.1, "limit of kuberelay's cost of a request, watch, event or credential command relative to that of -before")
+	fs.Float64Var(&c.maxGrowth, "max-growth", 1.1, "limit of kuberelay's cost of a request, connection, watch, event or credential command relative to that of -before")
 	fs.Float64Var(&c.maxRSS, "max-rss", 60, "limit of kuberelay's peak resident memory in the part get, MiB")
 	fs.IntVar(&c.watches, "watches", 2000, "watches that are open at once")
 	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")
 	fs.BoolVar(&c.scale, "scale", false, "instead of comparing proxies, fail if ten times the size takes over 15 times the CPU time")
 	fs.BoolVar(&c.overhead, "overhead", false, "instead of comparing proxies, limit the CPU time of whole commands and of a large team; needs -before")
+	fs.BoolVar(&c.connections, "connections", false, "instead of comparing proxies, limit the CPU time of a new connection; needs -before")
 	fs.IntVar(&c.rate, "rate", 500, "requests a second of the soak")
 	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`; with -only, its other parts are kept")
 	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file` (docs/performance.md), and the picture beside it; lower the limits that the figures allow")
@@ -125,6 +127,9 @@ func parseFlags(args []string) (config, error) {
 	}
 	if c.overhead && c.before == "" {
 		return c, errors.New("-overhead needs -before, which make suite NAME=overhead gives")
+	}
+	if c.connections && c.before == "" {
+		return c, errors.New("-connections needs -before, which make suite NAME=connections gives")
 	}
 	if c.page != "" { // before the run, which takes minutes
 		if len(c.only) > 0 && c.json == "" {
@@ -187,6 +192,8 @@ func run(ctx context.Context, args []string) (err error) {
 		return runScale(ctx, env, os.Stdout)
 	case cfg.overhead:
 		return runOverhead(ctx, env, os.Stdout)
+	case cfg.connections:
+		return runConnections(ctx, env, os.Stdout)
 	case cfg.soak:
 		return runSoak(ctx, env, os.Stdout)
 	}

@@ -22,11 +22,7 @@ type work struct {
 
 // runOverhead measures what kuberelay adds to a command, and what a large team costs.
 func runOverhead(ctx context.Context, e environment, out io.Writer) (err error) {
-	// The start of a program is measurably faster or slower depending on how its file was written.
-	if e.kuberelay, err = e.copyProgram(e.kuberelay, "now"); err != nil {
-		return err
-	}
-	if e.before, err = e.copyProgram(e.before, earlier); err != nil {
+	if e, err = e.withCopiedPrograms(); err != nil {
 		return err
 	}
 	var errs []error
@@ -36,6 +32,16 @@ func runOverhead(ctx context.Context, e environment, out io.Writer) (err error) 
 		errs = append(errs, report(ctx, e, out))
 	}
 	return errors.Join(errs...)
+}
+
+// withCopiedPrograms returns e with copies of both kuberelays. A program is measurably faster or slower depending
+// on how its file was written.
+func (e environment) withCopiedPrograms() (_ environment, err error) {
+	if e.kuberelay, err = e.copyProgram(e.kuberelay, "now"); err != nil {
+		return e, err
+	}
+	e.before, err = e.copyProgram(e.before, earlier)
+	return e, err
 }
 
 func (e environment) copyProgram(path, name string) (string, error) {

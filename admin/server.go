@@ -194,6 +194,10 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", s.options.Source, err)
 	}
 	s.listener = l
+	if err := peercred.Check(l); err != nil && s.options.InControlGroup != nil {
+		s.options.Log.Warn("this system does not say who calls the admin address, so nobody sees reasons and exec sessions there; "+
+			"use the control socket", zap.Error(err))
+	}
 	l = s.limiter.Listen(l)
 	if s.options.MetricsOnly {
 		l = proxyheader.Ignore(l)

@@ -24,6 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/os/accounts"
 )
 
 const initLong = `Set up "kuberelay serve" so that users reach the cluster under their own
@@ -220,7 +221,9 @@ func packagedLayout() setup.Layout {
 
 // serviceUser returns the user that the package runs kuberelay as; nil if there is none.
 func serviceUser() *setup.Owner {
-	u, err := user.Lookup("kuberelay")
+	ctx, cancel := context.WithTimeout(context.Background(), accounts.Wait)
+	defer cancel()
+	u, err := accounts.UserNamed(ctx, "kuberelay")
 	if err != nil {
 		return nil
 	}

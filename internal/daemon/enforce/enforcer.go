@@ -181,7 +181,7 @@ func eventOf(c decision.Change) admin.Event {
 	case c.Kind == gossip.Revoke && c.On && c.Reason == "":
 		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "revoked"}
 	case c.Kind == gossip.Revoke && c.On:
-		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "revoked: " + c.Reason}
+		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "revoked: " + c.Reason, WithoutReason: "revoked"}
 	case c.Kind == gossip.Revoke:
 		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "has access again"}
 	case c.On:

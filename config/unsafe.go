@@ -59,8 +59,12 @@ func (c *Configuration) markUnsafe(document *strictyaml.Document, file string) {
 			if g.Impersonate.User != "" || callers[g.Credential] {
 				continue
 			}
-			emptyUser := u.addIfEmpty(fmt.Sprintf("clients[%d].grants[%d].impersonate.user", i, j), true,
-				fmt.Sprintf("client %q would be the user of credential %q, and this grant is refused", client.Name, g.Credential))
+			field := fmt.Sprintf("clients[%d].grants[%d].impersonate.user", i, j)
+			emptyUser := document.Has(field)
+			if emptyUser {
+				u.add(field, fmt.Errorf("is empty, so this grant is refused: set the user's name, and apply kuberelay rbac; "+
+					"remove the field only if client %q should act as credential %q itself", client.Name, g.Credential))
+			}
 			g.Refused = emptyUser || withoutContext[g.Credential]
 		}
 	}

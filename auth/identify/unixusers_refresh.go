@@ -77,7 +77,8 @@ func (d *Directory) Absent() (all []string) {
 		warning := fmt.Sprintf("client %q cannot be authenticated by unixUser %q until this system knows the user: %v",
 			u.client, u.name, u.absent)
 		if uid, numeric := numberIn(u.name); numeric && d.uids[uid] == nil {
-			warning += "; digits are a name too, and whoever has that user ID is refused: " + adviceOnNumericName(uid)
+			warning = fmt.Sprintf("client %q has the unixUser %q, which is no login name here, so whoever has that user ID is refused: %s (%v)",
+				u.client, u.name, adviceOnNumericName(uid), u.absent)
 		}
 		all = append(all, warning)
 	}

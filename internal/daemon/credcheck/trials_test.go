@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
 func TestImpersonationIsTriedUntilTheClusterSeesItAndWhileItIsUsed(t *testing.T) {
@@ -110,6 +111,20 @@ func TestANewVersionDoesNotWaitForAnAttemptThatHangs(t *testing.T) {
 		synctest.Sleep(interval)
 		if m.impersonationOf(Use{}).ignored.Load() == nil {
 			t.Error("the new version was not tried")
+		}
+	})
+}
+
+func TestAnAttemptIsRepeatedAfterAPanic(t *testing.T) {
+	plant.At(t, "trial of impersonation")
+	synctest.Test(t, func(t *testing.T) {
+		var m Monitor
+		go m.RunTrials(t.Context(), Options{Log: zap.NewNop(), Event: func(admin.Event) {}}, func(context.Context) map[Use]Trial {
+			return map[Use]Trial{{}: {1, returns(whoami.ErrIgnored)}}
+		})
+		synctest.Sleep(3 * interval)
+		if m.impersonationOf(Use{}).ignored.Load() == nil {
+			t.Error("no further attempt was made")
 		}
 	})
 }

@@ -171,6 +171,7 @@ func suffer(t *testing.T, f keptFile, m mishap) {
 			c.Audit.File = path
 		case "state file":
 			c.StateFile = path
+			r.Options.CacheDirectory = r.Path("cache") // or a late write of the cache would recreate a deleted directory
 		case "control socket":
 			c.Admin.ControlSocket = path
 		case "socket":

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// unseen are the refusals that neither kubectl nor Helm can get, with the reason.
+// unseen are the refusals that neither kubectl nor Helm can get from the daemons of these tests, with the reason.
 var unseen = map[string]string{
 	"Form":                                   "they send no CONNECT, TRACE or *",
 	"CrossSite":                              "only browsers get it",
@@ -25,6 +25,7 @@ var unseen = map[string]string{
 	"Method in endpoint_token.go":            "only kuberelay credential calls it",
 	"Path in endpoint_hosts.go":              "only kuberelay proxy calls it",
 	"hosts.DeniedCause in endpoint_hosts.go": "only kuberelay proxy calls it",
+	"OtherCredential in optional_tls.go":     "only autostart's proxy has it, and test/lab/systemd/user shows kubectl's output",
 }
 
 var (

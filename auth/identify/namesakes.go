@@ -130,6 +130,9 @@ func (d *Directory) checkNamesakes(uid uint32, m member) error {
 		}
 	}
 	for _, name := range d.localGroups {
+		if slices.ContainsFunc(m.local, func(g account) bool { return g.name == name }) {
+			continue // a namesake would match the same client
+		}
 		r := d.system.groupNamesakes.get(name)
 		if r.err != nil && r.notFound.Before(m.since) && len(m.directoryGroups()) > 0 {
 			return fmt.Errorf("unixGroup %q: %w", name, r.err)

@@ -248,11 +248,22 @@ func TestADirectoryThatHangsDelaysLocalNamesByASecond(t *testing.T) {
 		start := time.Now()
 		b.serve("sss files", "unixUser=daemon", "unixGroup=crew", "unixGroup=ops", "unixGroup=local-ops")
 		b.wantClient(localDaemon, "unixUser=daemon")
-		b.wantClient(localCarl, "-") // he is in a group of the directory, which may be the namesake
+		b.wantClient(localAdmin, "-") // she is in a group of the directory, which may be the namesake of crew
 		if took := time.Since(start); took != 2*time.Second+lookupTimeout {
 			t.Errorf("the start, a pause of a second and one lookup took %v", took)
 		}
 		b.wantClient(directoryAnn, "-")
+	})
+}
+
+func TestALocalGroupsMemberDoesNotDependOnItsNamesake(t *testing.T) {
+	onSwitch(t, func(_ *testing.T, b *bastion) {
+		b.users.groupNamesakes.findBatch = func(ctx context.Context, _ []string) map[string]account {
+			<-ctx.Done()
+			return nil
+		}
+		b.serve("sss files", "unixGroup=local-ops")
+		b.wantClient(localCarl, "unixGroup=local-ops")
 	})
 }
 

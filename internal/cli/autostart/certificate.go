@@ -122,8 +122,8 @@ func (u User) TLS(in listen.Inherited, log *zap.Logger) *frontend.OptionalTLS {
 	return &frontend.OptionalTLS{
 		Certificate: c.pair, Token: kubecred.AutostartPlaceholder,
 		Refusal: fmt.Sprintf("the proxy of kuberelay autostart has only the credential of the context %q, and accepts only "+
-			"the user that autostart has added: for another user, token or certificate, add --context=%s",
-			p.Original, message.ShellWord(p.Original)),
+			"the user that autostart has added, as in --user=%s: for another user, token or certificate, add --context=%s",
+			p.Original, message.ShellWord(p.Context()), message.ShellWord(p.Original)),
 	}
 }
 

@@ -4,7 +4,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -70,5 +72,30 @@ func TestOnlyTheAddressesOfPackageNetAreTrusted(t *testing.T) {
 	defer server.Close()
 	if plain, got := Of(server), Of(wrapped{server}); !plain.Known || got != plain {
 		t.Errorf("the peer is %+v, and through a wrapper %+v", plain, got)
+	}
+}
+
+func TestAClientThatIsBoundToTheLoopbackDeviceIsKnown(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) (err error) {
+		failed := c.Control(func(fd uintptr) { err = syscall.BindToDevice(int(fd), "lo") })
+		return errors.Join(failed, err)
+	}}
+	client, err := dialer.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	server, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	if got := Of(server); !got.Known || int(got.UID) != os.Geteuid() {
+		t.Errorf("the peer is %+v", got)
 	}
 }

@@ -17,6 +17,9 @@ const (
 	diagResponseLen = 72
 )
 
+// loopbackIndex is LOOPBACK_IFINDEX of net/flow.h, which is the same in every network namespace.
+const loopbackIndex = 1
+
 // socket is a TCP socket, as the kernel describes it.
 type socket struct {
 	state         uint8 // a TCP state of linux/tcp_states.h
@@ -46,7 +49,8 @@ func putRequest(b *[requestLen]byte, sequence uint32, local, remote netip.AddrPo
 	binary.BigEndian.PutUint16(request[10:], remote.Port())
 	copy(request[12:28], local.Addr().AsSlice())
 	copy(request[28:44], remote.Addr().AsSlice())
-	native.PutUint64(request[48:], ^uint64(0)) // INET_DIAG_NOCOOKIE: any cookie
+	native.PutUint32(request[44:], loopbackIndex) // finds a socket that is bound to that device, and one that is bound to none
+	native.PutUint64(request[48:], ^uint64(0))    // INET_DIAG_NOCOOKIE: any cookie
 }
 
 // parseResponse parses the response to the request with the sequence number: exactly one message, which

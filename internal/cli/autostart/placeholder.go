@@ -26,9 +26,10 @@ func (k kubeconfig) placeholderName(p Proxy) string {
 
 // isPlaceholder reports whether a user was added for p, and has no credential of its own. v0.15.0 gave it no token.
 func (p Proxy) isPlaceholder(u *api.AuthInfo) bool {
-	if u == nil || originalOf(u.Extensions) != p.Original {
-		return false
-	}
+	return u != nil && originalOf(u.Extensions) == p.Original && lacksCredential(u)
+}
+
+func lacksCredential(u *api.AuthInfo) bool {
 	hasToken := u.Token != "" && u.Token != kubecred.AutostartPlaceholder
 	hasPlugin := u.Exec != nil || u.AuthProvider != nil
 	hasOther := cmp.Or(u.TokenFile, u.Username, u.Password, u.ClientCertificate, string(u.ClientCertificateData)) != ""
@@ -69,9 +70,9 @@ func (k kubeconfig) adoptContexts(p Proxy) (notes []string) {
 		}
 		fix := fmt.Sprintf("kubectl config set-context %s --user=%s", message.ShellWord(name), message.ShellWord(placeholder))
 		if !k.needsPlaceholder(c, p) {
-			notes = append(notes, fmt.Sprintf("the proxy refuses context %q, because it cannot act as the user %q: "+
-				"give that context the cluster %q, or, for the proxy's own credential, run %s",
-				name, c.AuthInfo, k.Contexts[p.Original].Cluster, fix))
+			if advice := k.adviceOnOwnUser(c.AuthInfo, p, fix); advice != "" {
+				notes = append(notes, fmt.Sprintf("the proxy refuses context %q, because %s", name, advice))
+			}
 			continue
 		}
 		if err := k.usePlaceholderIn(c.LocationOfOrigin, p); err != nil {
@@ -81,6 +82,25 @@ func (k kubeconfig) adoptContexts(p Proxy) (notes []string) {
 		}
 	}
 	return notes
+}
+
+// adviceOnOwnUser says why the proxy refuses a user of the person's own, and what to do. It returns "" if the proxy accepts
+// that user. It never advises to replace a user who impersonates, since that would give the context more permissions.
+func (k kubeconfig) adviceOnOwnUser(name string, p Proxy, replace string) string {
+	user := cmp.Or(k.AuthInfos[name], api.NewAuthInfo())
+	impersonates := user.Impersonate != ""
+	switch {
+	case lacksCredential(user) && user.Token == kubecred.AutostartPlaceholder:
+		return ""
+	case lacksCredential(user) && impersonates:
+		return fmt.Sprintf("its user lacks the placeholder token: run kubectl config set-credentials %s --token=%s",
+			message.ShellWord(name), kubecred.AutostartPlaceholder)
+	}
+	advice := fmt.Sprintf("it cannot act as the user %q: give that context the cluster %q", name, k.Contexts[p.Original].Cluster)
+	if impersonates {
+		return advice
+	}
+	return advice + ", or, for the proxy's own credential, run " + replace
 }
 
 func (k kubeconfig) usePlaceholderIn(path string, p Proxy) error {

@@ -86,3 +86,25 @@ func TestOwnContextsAtTheProxyKeepWorkingOrAreReported(t *testing.T) {
 		})
 	}
 }
+
+func TestTheAdviceForAUserWhoImpersonatesKeepsThatUser(t *testing.T) {
+	for _, tc := range []struct{ name, token, advice string }{
+		{"one without a credential needs the placeholder", "", "set-credentials viewer --token=" + kubecred.AutostartPlaceholder},
+		{"one with a credential needs the cluster", "own", "give that context the cluster"},
+		{"one with the placeholder needs nothing", kubecred.AutostartPlaceholder, ""},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			m := newMachine(t)
+			_, err := userfile.EditKubeconfig(m.file, func(k *api.Config) {
+				k.AuthInfos["viewer"] = &api.AuthInfo{Impersonate: "viewer", Token: tc.token}
+				k.Contexts["own"] = &api.Context{Cluster: "prod-kuberelay", AuthInfo: "viewer"}
+			})
+			must(t, err)
+			var notes string
+			m.install(Request{Files: []string{m.file}, Note: func(text string) { notes += text }})
+			if !strings.Contains(notes, tc.advice) || (notes == "") != (tc.advice == "") || strings.Contains(notes, "set-context") {
+				t.Errorf("the notes are %q, want %q", notes, tc.advice)
+			}
+		})
+	}
+}

@@ -110,5 +110,5 @@ func adviceOnNumericName(uid uint32) string {
 func uidAsName(uid uint32) *Refusal {
 	return refuse(ReasonUnknownClient, fmt.Sprintf(
 		"a unixUser in the configuration is the user ID %d, which this connection comes from, but no user has that name; "+
-			"ask an administrator to %s", uid, adviceOnNumericName(uid)))
+			"unless the directory service is down, ask an administrator to %s", uid, adviceOnNumericName(uid)))
 }

@@ -43,6 +43,8 @@ type IdentityError struct {
 	Unauthenticated bool
 	// RetryAfter is the response's Retry-After delay, capped at one minute.
 	RetryAfter time.Duration
+	// FlowControl is from the response's headers.
+	FlowControl FlowControl
 
 	// reason is the server's URL, a space, and what failed. The released type shows it only through Error, from
 	// which package testread cuts the last part. TestACacheReadReportsItsFailureWithoutTheURL pins both sides.
@@ -88,6 +90,7 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 	default:
 		e.Withheld = true
 	}
+	e.FlowControl = res.flowControl
 	e.Kubernetes = isKubernetesObject(res.body)
 	e.Unfamiliar = e.Withheld && !e.Kubernetes
 	e.Generic = e.Unfamiliar && (res.code == http.StatusOK || res.code == http.StatusNotFound)

@@ -100,6 +100,7 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 	r.RetryAfter = res.retryDelay()
 	r.Latency = res.latency
 	r.Reconnected = res.reconnected
+	r.FlowControl = res.flowControl
 	r.connectTime = res.connectTime
 	r.Host = hosts.ParseReport(res.body)
 	r.Revoked = hosts.IsRevocation(res.code, res.body)
@@ -129,6 +130,7 @@ type httpResult struct {
 	credentialErr error
 	reconnected   bool
 	retryAfter    string // the Retry-After header
+	flowControl   FlowControl
 	phase         phase
 	connectTime   time.Duration
 	latency       time.Duration

@@ -103,6 +103,8 @@ type Result struct {
 	Reconnected bool
 	// Unconnected is true if the probe failed before its connection was established.
 	Unconnected bool
+	// FlowControl is from the response's headers.
+	FlowControl FlowControl
 	// Host is the upstream's report if it is a kuberelay host, and nil otherwise.
 	Host *hosts.Report
 	// Revoked is true if a kuberelay host rejected the credential as revoked.

@@ -236,7 +236,8 @@ func roundTrip(ctx context.Context, rt *http.Transport, r *http.Request, limit i
 	}
 	return httpResult{
 		code: resp.StatusCode, body: body, reconnected: ph.conn != nil, retryAfter: resp.Header.Get("Retry-After"),
-		latency: max(1, time.Since(ph.sent)), // a coarse clock may not have advanced
+		flowControl: flowControlOf(resp.Header),
+		latency:     max(1, time.Since(ph.sent)), // a coarse clock may not have advanced
 	}
 }
 

@@ -77,6 +77,8 @@ const (
 	AwaitsPrimary  Cause = "awaits-primary"
 	PrimaryNoGrant Cause = "primary-no-grant"
 	Unverified     Cause = "unverified"
+	// OtherPriorityLevel stands in for OtherCluster if the UID of kube-system cannot be read. It is less certain.
+	OtherPriorityLevel Cause = "other-priority-level"
 )
 
 // The upstream is a kuberelay host, and reports a problem.

@@ -127,6 +127,11 @@ var table = map[Cause]entry{
 		remedy:   "remove it where you have named it, or check whether the address was reassigned; after a rebuild of the cluster, restart kuberelay",
 		viaHosts: "ask kuberelay's operator why that host serves another cluster; after a rebuild of the cluster, restart kuberelay",
 	},
+	OtherPriorityLevel: {
+		text: "seems to belong to another cluster: it names a priority level that this one has never named",
+		remedy: "check whether the address was reassigned; if it is this cluster's, make it the kubeconfig's server " +
+			"or let the kubeconfig's user get the namespace kube-system, and restart kuberelay",
+	},
 	Loop:      {remedy: "use a kubeconfig that points to the cluster, and not to this kuberelay"},
 	Mislisted: {remedy: "check whether the address was reassigned", viaHosts: askAboutHost},
 	AwaitsPrimary: {

@@ -124,6 +124,7 @@ func (s *clusterState) probePath() string { return cmp.Or(s.config.HealthCheck.P
 // one that the daemon would not use, and no longer counts it as ready.
 func (d *doctor) verify(s *clusterState, servers []*server) (found []Finding) {
 	tracker := verify.NewTracker(s.cached.UID, false)
+	tracker.RestoreLevels(s.cached.Levels, true)
 	now := time.Now()
 	addresses := map[*verify.Record]verify.Address{}
 	for _, target := range servers {

@@ -69,7 +69,7 @@ func (c *Cluster) ofOtherCluster(id string) bool {
 		return false
 	}
 	s, _ := c.group.Status(id)
-	return isWrongCluster(s) || m.record.ReturnedOtherUID()
+	return isWrongCluster(s) || m.record.WasForeign()
 }
 
 var errWrongCluster = httpclient.DeclinedError{Err: errors.New("this address of the server's name is MISCONFIGURED")}

@@ -139,7 +139,7 @@ func (c *Cluster) retryCredential(m *member, failure verify.CredentialResult) {
 
 // onCredentialChange applies the effects of a check that concern the credential.
 func (c *Cluster) onCredentialChange(e verify.Effects) {
-	const consequence = "; they continue without it, and only the CA identifies the API servers"
+	const consequence = "; they continue without it, and only the CA and their priority levels identify the API servers"
 	switch {
 	case e.CredentialFails == verify.CredentialRefused:
 		c.log.Warn("no API server accepts the credential for health checks"+consequence, zap.String("credential", c.credential))

@@ -43,6 +43,9 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	facts.response = p.request(ctx, m, t, path, fresh, began)
 	omitted := facts.response.omitted
 	probe := p.describe(ctx, m, facts.response)
+	if m.record.NeedsAnonymousLevel(probe, m.verified()) {
+		probe.Repeated = new(p.anonymous.Probe(ctx, t, path, false))
+	}
 	facts.identity = p.verify(ctx, m, check, probe)
 	facts.state = c.group.State(t.ID)
 	facts.pluginPaused = c.usage.pausesPlugin()

@@ -34,7 +34,7 @@ type identity struct {
 	inheritedUID string
 	confirmed    atomic.Bool
 
-	saving sync.Mutex // see [Cluster.saveExcluded]
+	saving sync.Mutex // see [Cluster.saveExcluded] and [Cluster.saveLevels]
 }
 
 // identityOf returns the identity for a kubeconfig, which is a new one if the origin has changed.
@@ -57,8 +57,10 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 	}
 	id.Tracker = verify.NewTracker(savedUID, id.urlChanged)
 	id.Exclude(c.cache.LoadExcluded(e.Origin))
+	id.RestoreLevels(c.cache.LoadLevels(e.Origin), true)
 	if before != nil && before.url == id.url {
 		id.Exclude(before.Excluded())
+		id.RestoreLevels(before.Levels(), false)
 	}
 	c.identity.Store(id)
 	return id
@@ -127,6 +129,13 @@ func (c *Cluster) saveExcluded(id *identity) {
 	c.cache.SaveExcluded(id.origin, id.Excluded())
 }
 
+// saveLevels is like saveExcluded.
+func (c *Cluster) saveLevels(id *identity) {
+	id.saving.Lock()
+	defer id.saving.Unlock()
+	c.cache.SaveLevels(id.origin, id.Levels())
+}
+
 // finishCheck finishes a check and applies its effects. An error says why the member must not get requests.
 func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 	effects, err := check.Finish(time.Now())
@@ -145,6 +154,13 @@ func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 	if effects.PreviousUID != "" {
 		c.log.Warn("the kubeconfig's server leads to another cluster than before; requests go there from now on",
 			zap.String("uid", effects.UID), zap.String("previous", effects.PreviousUID))
+	}
+	if effects.SaveLevels {
+		c.saveLevels(m.identity)
+	}
+	if effects.NewLevels {
+		c.log.Warn("the kubeconfig's server names other priority levels than before, so it may lead to another cluster; "+
+			"only servers that name the same get requests from now on", zap.String("upstream", m.upstream.ID))
 	}
 	if effects.TestServers {
 		c.log.Warn("the servers do not respond as Kubernetes does; using the named ones as test servers, without verification")

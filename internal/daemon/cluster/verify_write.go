@@ -97,7 +97,7 @@ func (c *Cluster) checkForWrite(m *member) (health.IdentityError, error) {
 		err = &failure
 	}
 	switch {
-	case errors.Is(err, verify.ErrOtherUID):
+	case errors.Is(err, verify.ErrOtherUID), errors.Is(err, verify.ErrOtherLevel):
 		c.closeForeign(m) // a later verification must not cover these connections
 	case failure.Withheld:
 		err = fmt.Errorf("%w; if the credential has lost the permission to get that namespace, restart kuberelay", err)

@@ -15,6 +15,8 @@ func CauseOf(err error) cause.Cause {
 	switch {
 	case errors.Is(err, ErrOtherUID):
 		return cause.OtherCluster
+	case errors.Is(err, ErrOtherLevel):
+		return cause.OtherPriorityLevel
 	case errors.Is(err, ErrLoop):
 		return cause.Loop
 	case errors.Is(err, ErrNoGrant):

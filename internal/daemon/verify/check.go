@@ -38,6 +38,9 @@ type Check struct {
 	askedAt       time.Time // when SetProbe asked for the UID, or a 429 prevented that
 	probe         Probe
 	response      response
+
+	levels         namedLevels
+	replacedLevels bool
 }
 
 // Probe is the result of a health probe, and what the caller knows about the address.
@@ -52,6 +55,9 @@ type Probe struct {
 
 	Credential   CredentialResult
 	CAIdentifies bool // the certificate was verified, and no other cluster is known to have the same CA
+
+	// Repeated is the result of the same request without the credential, if [Record.NeedsAnonymousLevel] has asked for it.
+	Repeated *health.Result
 }
 
 // BeginProbe begins the check that goes with a health probe, and reports whether the last probe failed.
@@ -78,6 +84,7 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
 	c.probe = p
+	c.levels.addProbe(p)
 	c.before = r.snapshot(now)
 	if p.Host == nil { // the UID is yet to be requested, so earlier invalidations do not matter
 		c.invalidations = r.invalidations
@@ -168,6 +175,7 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	case failure.Withheld:
 		c.response.kind = forbidden
 	}
+	c.levels.add(failure.FlowControl, failure.Withheld)
 	r := c.record
 	delay := failure.RetryAfter
 	r.tracker.mu.Lock()
@@ -205,6 +213,8 @@ type Effects struct {
 	ProbeOthers   bool   // probe the other addresses, whose checks may have another result now
 	TestServers   bool   // warn that test servers are used without verification from now on
 	NoTestServers bool   // warn that this address has ended that
+	SaveLevels    bool   // save [Tracker.Levels] for the next process
+	NewLevels     bool   // warn that this address has replaced the cluster's levels
 
 	CredentialFails CredentialResult // unless it is zero, warn that probes omit the credential from now on
 	CredentialWorks bool             // that has ended
@@ -233,18 +243,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	c.response.ready = c.probe.Regular && c.probe.Kind == health.Pass
 	c.response.listedHost = c.probe.ListedHost
 
-	verified := false
-	err := c.probe.Mismatch
-	switch {
-	case err != nil:
-	case c.verifiesByCA(a):
-		verified = true
-		r.credential.byCA = true
-	case a.Retained:
-		verified, err = t.evaluateRetained(c.response, a, c.probe.LastResort)
-	default:
-		verified, err = t.evaluate(c.response, a)
-	}
+	verified, err := c.evaluate(a)
 	if verified {
 		c.markVerified(now)
 		t.noteStartup(c.probe, t.hidden && t.epoch != oldEpoch, now)
@@ -256,6 +255,11 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	c.recordOutcome(err, now)
 
 	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
+	e.NewLevels = c.replacedLevels
+	if verified && t.levels.unsaved && !t.levels.provisional {
+		e.SaveLevels = true
+		t.levels.unsaved = false
+	}
 	e.CloseAll = hadNoGrant && !r.noGrant && err != nil
 	e.Abort = c.noteExclusion(now)
 	if c.noteCredential(a, err, now) {
@@ -284,6 +288,27 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 		t.savedUID = t.uid
 	}
 	return e, err
+}
+
+// evaluate reports whether the check verifies the address a. An error says why it must not get requests.
+func (c *Check) evaluate(a snapshot) (verified bool, err error) {
+	t := c.record.tracker
+	byCA := c.verifiesByCA(a)
+	switch {
+	case c.probe.Mismatch != nil:
+		return false, c.probe.Mismatch
+	case byCA:
+		verified = true
+	case a.Retained:
+		verified, err = t.evaluateRetained(c.response, a, c.probe.LastResort)
+	default:
+		verified, err = t.evaluate(c.response, a)
+	}
+	verified, err = c.compareLevels(a, verified, err)
+	if verified && byCA {
+		c.record.credential.byCA = true
+	}
+	return verified, err
 }
 
 func (c *Check) markVerified(now time.Time) {

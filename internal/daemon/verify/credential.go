@@ -8,7 +8,7 @@ import (
 
 // The clients of kuberelay serve have credentials of their own, so they can be served while that of the health
 // checks is refused or unavailable. If it works at no address, the addresses at which it has failed are probed
-// without it, and a valid certificate verifies them. Once it works again, they have to return the UID.
+// without it, and a valid certificate and their levels verify them. Once it works again, they have to return the UID.
 
 // failuresInARow is how often the credential must fail at one address.
 const failuresInARow = 2
@@ -103,11 +103,11 @@ func (c *Check) noteCredential(a snapshot, err error, now time.Time) (worked boo
 		s.failure = result
 		s.failures++
 		s.works = s.works && s.failures < failuresInARow
-		s.conclusive = s.conclusive || result == CredentialUnavailable || r.tracker.speaksForCluster(a)
-		s.denied = result == CredentialRefused && state != Verified
+		s.conclusive = s.conclusive || result == CredentialUnavailable || r.tracker.speaksForCluster(a) || c.namesKnownLevel()
+		s.denied = result == CredentialRefused && state != Verified && !c.namesKnownLevel()
 	case result == CredentialAccepted:
 		s.forgetFailures()
-		s.denied = state != Verified && c.response.withholdsUID()
+		s.denied = state != Verified && c.response.withholdsUID() && !c.namesKnownLevel()
 		worked = err == nil && !c.response.noCredential
 		// A server that cannot be verified just now, as without etcd, still accepts the credential.
 		s.works = worked || s.works && state != Foreign && !c.response.noCredential

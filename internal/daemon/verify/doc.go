@@ -22,8 +22,9 @@
 //	Verified    its response is not Kubernetes'                Unverified
 //	Verified    Invalidate, or 30 s without a check            Unverified
 //
-// The UID is "hidden" if kuberelay's credential may not read it. Only the CA identifies the cluster then.
-// The same holds while that credential works at no address: see credential.go.
+// The UID is "hidden" if kuberelay's credential may not read it. The CA and the UIDs of its priority levels
+// identify the cluster then: see priority_level.go. The same holds while that credential works at no address: see
+// credential.go.
 // A listed host of v0.1.0 sends no report, and is Verified even if it forbids the request.
 //
 // An address becomes Unverified when the cluster stops listing it. It is then "retained", and only the UID

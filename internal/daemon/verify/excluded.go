@@ -7,7 +7,8 @@ import (
 
 // An address is "excluded" if it has returned another UID, or has denied a credential that another address has
 // accepted afterwards. The CA alone never verifies it. That holds for all routes to the address, and the caller saves
-// it for the next process. It ends when the address is verified with the credential.
+// it for the next process. It ends when the address is verified with the credential. A denial counts only if the address
+// does not name the cluster's levels.
 
 // exclusion is why an address is excluded. A higher value is stronger evidence.
 type exclusion uint8
@@ -58,11 +59,16 @@ func (t *Tracker) Excluded() Exclusions {
 	return Exclusions{All: slices.Compact(all), Foreign: slices.Compact(foreign)}
 }
 
-// ReturnedOtherUID reports whether the address is excluded for another UID, possibly since an earlier process.
-func (r *Record) ReturnedOtherUID() bool {
+// WasForeign reports whether the address is excluded for another UID, possibly since an earlier process, or has named
+// levels that are certainly not the cluster's.
+func (r *Record) WasForeign() bool {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	return r.exclusion() == returnedOtherUID
+	return r.wasForeign()
+}
+
+func (r *Record) wasForeign() bool {
+	return r.exclusion() == returnedOtherUID || r.levels.state == levelRefuted
 }
 
 func (r *Record) exclusion() exclusion { return r.tracker.excluded[r.address.HostPort] }
@@ -105,6 +111,8 @@ func (c *Check) noteExclusion(now time.Time) (abort bool) {
 	case state == Verified && c.response.kind != noResponse:
 		r.endExclusion()
 		r.credential.byCA = false
+	case r.exclusion() == deniedCredential && c.namesKnownLevel():
+		r.endExclusion()
 	}
 	abort = r.excluded() && r.credential.byCA
 	if abort {

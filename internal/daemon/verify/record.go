@@ -53,6 +53,7 @@ type Record struct {
 	writeCheck   writeCheck // the latest check that a write has started
 
 	credential credentialState
+	levels     addressLevels
 }
 
 // State returns the address's state.
@@ -115,7 +116,7 @@ func (r *Record) SetDown(down bool) {
 func (r *Record) LacksOnlyCredential() bool {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	return r.noCredential && r.exclusion() != returnedOtherUID && !r.address.Retained
+	return r.noCredential && !r.wasForeign() && !r.address.Retained
 }
 
 // cannotIdentify reports whether waiting for the address to return a UID is useless. The refusal of a host
@@ -137,8 +138,9 @@ type snapshot struct {
 	primariesFail   bool // every primary address has failed its latest probe, or keeps failing the UID request
 	primaryPasses   bool // some primary address has not failed its latest probe, and gets the credential
 	otherVerified   bool // another address is Verified and not DOWN
+	otherNamesLevel bool // another address is Verified, passes its probes, and names the cluster's levels
 	namedTestServer bool // see [testServers]
-	wasForeign      bool // it is excluded for another UID, which it may have returned to an earlier process
+	wasForeign      bool // see [Record.WasForeign]
 
 	primaryHasNoGrant bool // some primary address is a host without a grant for the client, and is not gone
 	noGrantAnywhere   bool // neither this address nor any other has such a grant
@@ -154,7 +156,7 @@ func (r *Record) snapshot(now time.Time) snapshot {
 	s.Primary = r.primary()
 	s.sole = s.Primary && !r.tracker.multiAddress
 	s.namedTestServer = s.Configured && r.testServer && r.tracker.allowsTestServers()
-	s.wasForeign = r.exclusion() == returnedOtherUID
+	s.wasForeign = r.wasForeign()
 	s.noGrantAnywhere = r.noGrant && r.tracker.noGrantAnywhere()
 	for _, other := range r.tracker.records {
 		if !other.address.Unprobed {
@@ -165,8 +167,9 @@ func (r *Record) snapshot(now time.Time) snapshot {
 			if other.primary() && other.noGrant && !other.gone {
 				s.primaryHasNoGrant = true
 			}
-			if other != r && !other.down && other.state(now) == Verified {
-				s.otherVerified = true
+			if other != r && other.state(now) == Verified {
+				s.otherVerified = s.otherVerified || !other.down
+				s.otherNamesLevel = s.otherNamesLevel || !other.failing && other.levels.state == levelKnown
 			}
 		}
 	}

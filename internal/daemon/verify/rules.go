@@ -188,6 +188,9 @@ func (t *Tracker) learnHidden(resp response, a snapshot) {
 
 // setUID identifies the cluster. An empty uid means that the UID is hidden.
 func (t *Tracker) setUID(uid string, provisional bool) {
+	if last := cmp.Or(t.uid, t.savedUID); uid != "" && last != "" && uid != last {
+		t.levels = clusterLevels{}
+	}
 	if !t.identified() || t.uid != uid {
 		t.epoch++
 		t.firstServer = ""

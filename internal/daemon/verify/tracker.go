@@ -18,7 +18,7 @@ type Tracker struct {
 	uid         string // empty if it is not known
 	hidden      bool   // the credential may not read the UID
 	provisional bool   // a primary address may still replace uid and hidden
-	epoch       int    // incremented when the UID changes, which makes every address Unverified
+	epoch       int    // incremented when the UID changes or the levels are replaced, which makes every address Unverified
 	savedUID    string // the UID that an earlier process or kubeconfig had
 	urlChanged  bool   // an earlier kubeconfig had another URL, so discovered addresses may be another cluster's
 
@@ -29,6 +29,7 @@ type Tracker struct {
 	strictWrites bool            // a second server has returned uid, so no write is exempt from verification
 	readWith     source.Identity // the credential that last read uid; zero if a host reported it
 
+	levels          clusterLevels
 	testServers     testServers
 	credentialFails bool                 // see credential.go
 	excluded        map[string]exclusion // by [Address.HostPort]; see excluded.go

@@ -38,6 +38,7 @@ const (
 	serversFile  = "servers" // one IP:port on each line
 	hostsFile    = "hosts"   // see hosts.Service.Memory
 	uidFile      = "cluster"
+	levelsFile   = "levels"   // one UID on each line: see [verify.Tracker.Levels]
 	excludedFile = "excluded" // one host:port on each line: see [verify.Exclusions]
 	foreignFile  = "foreign"  // likewise; releases up to v0.12.0 neither read nor write it
 )
@@ -54,6 +55,21 @@ func (m Cache) LoadUID(origin string) string {
 
 // SaveUID saves what LoadUID returns.
 func (m Cache) SaveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
+
+// LoadLevels returns the saved [verify.Tracker.Levels].
+func (m Cache) LoadLevels(origin string) (uids []string) {
+	for line := range strings.Lines(string(m.read(levelsFile, origin))) {
+		if uid, complete := strings.CutSuffix(line, "\n"); complete && uid != "" && hosts.Plain(uid) {
+			uids = append(uids, uid)
+		}
+	}
+	return uids
+}
+
+// SaveLevels saves what LoadLevels returns.
+func (m Cache) SaveLevels(origin string, uids []string) {
+	m.write(levelsFile, origin, []byte(strings.Join(uids, "\n")+"\n"))
+}
 
 // LoadExcluded returns the addresses that belong to another cluster, or may do so.
 func (m Cache) LoadExcluded(origin string) verify.Exclusions {
@@ -111,6 +127,7 @@ type CachedServers struct {
 	Listed, Unlisted []string // IP:port
 	PerNode          bool     // the servers may have per-node certificates: see [endpoints.AcceptNodeCertificate]
 	UID              string   // the cluster's; empty if it is not known
+	Levels           []string // see [verify.Tracker.Levels]
 }
 
 // ReadCache returns the servers that are cached in directory for a kubeconfig.
@@ -120,7 +137,7 @@ func ReadCache(directory string, e *auth.Endpoint) CachedServers {
 	}
 	cache := Cache{directory, zap.NewNop()}
 	list := cache.Load(e)
-	return CachedServers{list.Addresses, addressesOf(list.unlisted), list.PrimaryListed, cache.LoadUID(e.Origin)}
+	return CachedServers{list.Addresses, addressesOf(list.unlisted), list.PrimaryListed, cache.LoadUID(e.Origin), cache.LoadLevels(e.Origin)}
 }
 
 // ExportCache returns the files, by name, with which another host starts from what is cached in directory. They have

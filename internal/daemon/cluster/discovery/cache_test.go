@@ -75,3 +75,14 @@ func describeCache(t *testing.T, directory string) string {
 	e := kubeconfig.Endpoint()
 	return fmt.Sprintf("UID %s, servers %s, excluded %s", cache.LoadUID(e.Origin), cache.Load(e).Addresses, cache.LoadExcluded(e.Origin).All)
 }
+
+func TestOnlyWholeLevelsAreReadFromTheCache(t *testing.T) {
+	cache := Cache{Directory: t.TempDir(), Log: zap.NewNop()}
+	cache.SaveLevels("saved", []string{"a", "b"})
+	cache.write(levelsFile, "damaged", []byte("a\n\n\x00\x00\nb\ncut"))
+	for _, origin := range []string{"saved", "damaged"} {
+		if got := cache.LoadLevels(origin); !slices.Equal(got, []string{"a", "b"}) {
+			t.Errorf("%s: got %q, want a and b", origin, got)
+		}
+	}
+}

@@ -121,6 +121,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // serveProbe responds to a relay's own requests, as a server of the cluster with the given UID.
 func serveProbe(w http.ResponseWriter, r *http.Request, uid string, ready bool) {
+	w.Header().Set("X-Kubernetes-PF-PriorityLevel-UID", "level-of-"+uid)
 	switch r.URL.Path {
 	case "/livez":
 	case "/readyz":

@@ -60,7 +60,7 @@ func (t *Tracker) Excluded() Exclusions {
 }
 
 // WasForeign reports whether the address is excluded for another UID, possibly since an earlier process, or has named
-// levels that are certainly not the cluster's.
+// other levels than a Verified address.
 func (r *Record) WasForeign() bool {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()

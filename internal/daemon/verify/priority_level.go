@@ -105,7 +105,7 @@ const (
 	levelNone levelState = iota
 	levelKnown
 	levelUnknown
-	// levelRefuted is levelUnknown after a Verified address has named the cluster's levels again, so they have not changed.
+	// levelRefuted is levelUnknown although a Verified address has named the cluster's levels at that time, or later.
 	levelRefuted
 )
 
@@ -158,6 +158,9 @@ func (c *Check) compareLevels(a snapshot, verified bool, err error) (bool, error
 		t.epoch++
 	case a.state == Verified, a.Primary && t.levels.provisional:
 	case differs:
+		if a.otherNamesLevel { // so that the other's end does not make this one the cluster
+			r.levels.state = levelRefuted
+		}
 		return false, r.otherLevel()
 	case named.starting, !named.conclusive:
 		if a.exempt() {

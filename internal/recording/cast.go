@@ -2,13 +2,11 @@ package recording
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -22,7 +20,7 @@ const (
 	// sniffSize is how many leading bytes of a stream are checked for a NUL, which marks it as binary. git uses
 	// the same rule. The streams of a session with a terminal always count as text.
 	sniffSize = 8000
-	// maxBinaryRecorded is how much of a binary stream is recorded.
+	// maxBinaryRecorded is how much of a binary stream is recorded as it is. For its text, see [textFinder].
 	maxBinaryRecorded = 64 << 10
 
 	maxResizeMessage = 256 // the longest message on the resize channel
@@ -42,9 +40,9 @@ type cast struct {
 // stream is the recording state of stdin, stdout or stderr.
 type stream struct {
 	bytes   int64
-	head    []byte    // all data so far, kept while the stream may still turn out to be binary
-	digest  hash.Hash // set for a binary stream, nil for text
-	partial []byte    // an incomplete UTF-8 sequence
+	head    []byte        // all data so far, kept while the stream may still turn out to be binary
+	binary  *binaryStream // nil for text
+	partial []byte        // an incomplete UTF-8 sequence
 }
 
 // headerLine returns a file's asciicast header. The header is written before the session begins, so it
@@ -87,37 +85,51 @@ func (c *cast) addStatus(data []byte) {
 
 func (c *cast) addData(e *events, p piece) {
 	s := &c.streams[p.channel]
-	name := channelNames[p.channel]
-	data := p.data
 	before := s.bytes
-	s.bytes += int64(len(data))
-	if !c.tty && s.digest == nil && before < sniffSize {
+	s.bytes += int64(len(p.data))
+	if !c.tty && s.binary == nil && before < sniffSize {
 		switch {
-		case bytes.IndexByte(data[:min(int64(len(data)), sniffSize-before)], 0) >= 0:
-			e.add(codeMarker, []byte(name+" is binary"))
-			data = append(s.head, data...) // record from the start again: the text form may have lost bytes
-			before = 0
-			s.digest = sha256.New()
-			s.head = nil
-			s.partial = nil
+		case bytes.IndexByte(p.data[:min(int64(len(p.data)), sniffSize-before)], 0) >= 0:
+			c.beginBinary(e, p.channel)
 		case s.bytes < sniffSize:
-			s.head = append(s.head, data...)
+			s.head = append(s.head, p.data...)
 		default:
 			s.head = nil
 		}
 	}
-	if s.digest != nil {
-		s.digest.Write(data)
+	text := p.data
+	if s.binary != nil {
+		text = c.addBinary(e, p, before)
 	}
-	if p.channel == stdin && !c.input {
-		return
+	if c.records(p.channel) {
+		s.addText(e, codeOf(p.channel), text)
 	}
-	switch {
-	case s.digest == nil:
-		s.addText(e, codeOf(p.channel), data)
-	case before < maxBinaryRecorded:
-		e.add(codeBinary, base64.StdEncoding.AppendEncode([]byte(name+":"), data[:min(int64(len(data)), maxBinaryRecorded-before)]))
+}
+
+func (c *cast) records(on channel) bool { return on != stdin || c.input }
+
+// beginBinary marks a stream as binary, and records it from the start again: the text form may have lost bytes.
+func (c *cast) beginBinary(e *events, on channel) {
+	s := &c.streams[on]
+	e.add(codeMarker, []byte(channelNames[on]+" is binary"))
+	s.binary = newBinaryStream()
+	c.addBinary(e, piece{channel: on, data: s.head}, 0)
+	s.binary.text.recordedAlready(s.head, s.partial)
+	s.head = nil
+	s.partial = nil
+}
+
+// addBinary takes the piece at an offset of a binary stream, and returns the text to record.
+func (c *cast) addBinary(e *events, p piece, offset int64) (text []byte) {
+	b := c.streams[p.channel].binary
+	b.digest.Write(p.data)
+	if !c.records(p.channel) {
+		return nil
 	}
+	if n := min(int64(len(p.data)), maxBinaryRecorded-offset); n > 0 {
+		e.add(codeBinary, base64.StdEncoding.AppendEncode([]byte(channelNames[p.channel]+":"), p.data[:n]))
+	}
+	return b.findText(p.data)
 }
 
 func codeOf(c channel) byte {
@@ -139,17 +151,21 @@ func (s *stream) addText(e *events, code byte, data []byte) {
 		s.partial = append(s.partial, data[0])
 		data = data[1:]
 	}
-	whole := len(data)
-	for i := max(whole-utf8.UTFMax+1, 0); i < len(data); i++ {
-		if !utf8.FullRune(data[i:]) {
-			whole = i
-			break
-		}
-	}
+	whole := wholeRunes(data)
 	if len(s.partial)+whole > 0 {
 		e.add(code, s.partial, data[:whole])
 	}
 	s.partial = append(s.partial[:0], data[whole:]...)
+}
+
+// wholeRunes returns the length of data without an incomplete UTF-8 sequence at its end.
+func wholeRunes(data []byte) int {
+	for i := max(len(data)-utf8.UTFMax+1, 0); i < len(data); i++ {
+		if !utf8.FullRune(data[i:]) {
+			return i
+		}
+	}
+	return len(data)
 }
 
 var errSize = &malformedError{"client", errors.New("a terminal size that cannot be read")}
@@ -184,12 +200,18 @@ func (c *cast) finish(e *events, session *Session) {
 	for i := range c.streams {
 		s := &c.streams[i]
 		name := channelNames[i]
+		if s.binary != nil {
+			s.addText(e, codeOf(channel(i)), s.binary.text.finish())
+		}
 		if len(s.partial) > 0 {
 			e.add(codeOf(channel(i)), s.partial)
 		}
-		passed := Stream{Bytes: s.bytes, Binary: s.digest != nil}
+		passed := Stream{Bytes: s.bytes, Binary: s.binary != nil}
 		if passed.Binary {
-			passed.SHA256 = hex.EncodeToString(s.digest.Sum(nil))
+			if s.binary.text.full {
+				e.add(codeMarker, fmt.Appendf(nil, "only the first %d MiB of the text in %s are recorded", maxFoundText>>20, name))
+			}
+			passed.SHA256 = hex.EncodeToString(s.binary.digest.Sum(nil))
 			e.add(codeMarker, fmt.Appendf(nil, "%s had %d bytes with the SHA-256 %s", name, s.bytes, passed.SHA256))
 		}
 		if s.bytes > 0 {

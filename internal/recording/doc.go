@@ -20,7 +20,8 @@
 //   - The header's terminal size is always 80×24, and the client's real size follows as an "r"
 //     event. An export moves the real size into the header.
 //   - Markers ("m" events) say how the session ended.
-//   - "b" events carry a binary stream, as stdout:BASE64.
+//   - "b" events carry the start of a binary stream, as stdout:BASE64. The lines of text in such a
+//     stream are also "o" or "i" events.
 //   - After a crash the last line may be incomplete. An export omits that line.
 //
 // An entry of the index has the fields version, number, previous (the SHA-256 of the previous

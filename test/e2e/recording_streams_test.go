@@ -92,7 +92,8 @@ func TestRecordingOfKubectl(t *testing.T) {
 		size := sized(2_000_000, 100_000_000)
 		t.Run("much text", func(t *testing.T) { checkMuchOutput(t, b, program, unicodeText(size), false) })
 		t.Run("much binary output", func(t *testing.T) {
-			checkMuchOutput(t, b, program, append([]byte{0}, randomBytes(size)...), true)
+			// Without the control characters, either end could be a short line of text by chance.
+			checkMuchOutput(t, b, program, slices.Concat([]byte{0, 1}, randomBytes(size), []byte{1}), true)
 		})
 	})
 	peak := b.peakMemory()

@@ -185,7 +185,7 @@ func (s *searching) search(entry *recording.BundleEntry) {
 	case s.session.Failure != "":
 		s.problem(s.session.ID, "the recording is incomplete: "+s.session.Failure)
 	case binary:
-		s.problem(s.session.ID, "a binary stream, such as that of kubectl cp, was not searched: see export --format=binary")
+		s.problem(s.session.ID, "a binary stream, such as that of kubectl cp, was not searched, except for its recorded text: see export --format=binary")
 	}
 }
 

@@ -28,7 +28,8 @@ code.
 The command gets a temporary KUBECONFIG with your context's name and namespace,
 and a token that works only with this process. It cannot use your other
 contexts. KUBERELAY_RUN contains the context and restrictions, for use in a
-shell prompt.
+shell prompt. If a restricted command writes another server or credential to
+that kubeconfig, kuberelay kills it and exits with 1.
 
 To restrict an AI agent, put "kuberelay run" before the MCP server's command in
 the agent's configuration. Running the agent itself this way does not restrict
@@ -208,5 +209,8 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	if err != nil {
 		return exit, err
 	}
-	return subprocess.Foreground(command, signals)
+	if len(o.limits) == 0 {
+		return subprocess.Foreground(command, signals)
+	}
+	return o.runRestricted(command, signals, files)
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/kuberelay/kuberelay/internal/cli/runfiles"
+	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -71,6 +72,17 @@ func (o *runOptions) prepare(
 	command.Stdout = s.out
 	command.Stderr = s.err
 	return command, nil
+}
+
+// runRestricted runs the command for as long as its kubeconfig leads only to the listener.
+func (o *runOptions) runRestricted(command *exec.Cmd, signals <-chan os.Signal, files *runfiles.Directory) (subprocess.Exit, error) {
+	return subprocess.ForegroundWatched(command, signals, files.Marker(), func(ctx context.Context) error {
+		if err := files.WatchKubeconfig(ctx); err != nil {
+			return fmt.Errorf("%w, which bypasses %s: its processes are stopped, but their last requests may have been unrestricted; "+
+				"change your kubeconfig before kuberelay run, not inside it", err, message.OneLine(strings.Join(o.limits, " ")))
+		}
+		return nil
+	})
 }
 
 // describePermissions says what the command may do. An enclosing kuberelay run may restrict it further.

@@ -148,3 +148,7 @@ func (e *Environment) List() []string {
 	}
 	return list
 }
+
+// Marker returns an entry of the command's environment that only this run's processes have. KUBECONFIG would not do:
+// a user may copy it to another terminal.
+func (d *Directory) Marker() string { return "KUBECACHEDIR=" + filepath.Join(d.path, "cache") }

@@ -1,7 +1,8 @@
 // Package runfiles keeps the files of one kuberelay run in a private temporary directory: the
 // listener's certificate, the command's kubeconfig, and kubectl's cache. None of them contains a
 // credential for the cluster. The package also points the command at these files, through its environment
-// and a shell start-up file, and refuses requests for the user's other contexts.
+// and a shell start-up file, refuses requests for the user's other contexts, and notices if the command rewrites its
+// kubeconfig.
 package runfiles
 
 import (
@@ -36,6 +37,8 @@ type Directory struct {
 	release   func() // see [Directory.keepFromCleaners]
 
 	context, token string       // of the kubeconfig, once that is written
+	written        []byte       // the kubeconfig's original content
+	servers        []string     // the URLs of its clusters
 	refuser        *http.Server // refuses requests for the other contexts; nil if there are none
 	refusing       sync.WaitGroup
 }
@@ -123,8 +126,15 @@ func (d *Directory) WriteKubeconfig(a Access) error {
 			}
 		}
 	}
+	for _, cluster := range k.Clusters {
+		d.servers = append(d.servers, cluster.Server)
+	}
+	var err error
+	if d.written, err = clientcmd.Write(k); err != nil {
+		return err
+	}
 	defer d.advanceAccessTimes()
-	return clientcmd.WriteToFile(k, d.kubeconfig())
+	return os.WriteFile(d.kubeconfig(), d.written, 0o600)
 }
 
 func (d *Directory) kubeconfig() string { return filepath.Join(d.path, "kubeconfig") }

@@ -53,6 +53,11 @@ func Foreground(cmd *exec.Cmd, signals <-chan os.Signal) (Exit, error) {
 	if err := cmd.Start(); err != nil {
 		return Exit{Code: StartFailure(err)}, err
 	}
+	return wait(cmd, signals)
+}
+
+// wait passes signals to a started command until it ends.
+func wait(cmd *exec.Cmd, signals <-chan os.Signal) (Exit, error) {
 	foreground.Store(cmd.Process)
 	defer foreground.Store(nil)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -1,0 +1,118 @@
+//go:build unix
+
+package subprocess
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+)
+
+// tree is a command with its descendants. Their process group does not identify them: it also has this process, and
+// perhaps its caller, and an interactive shell starts further groups.
+type tree struct {
+	command *os.Process
+	marker  string
+
+	terminal int         // a file descriptor
+	modes    *term.State // the terminal's, before the command; nil if the command does not have it to itself
+}
+
+// process is an entry of the system's process list.
+type process struct {
+	pid, parent int
+	marked      bool // its environment has the marker
+}
+
+func startTree(cmd *exec.Cmd, marker string) (*tree, error) {
+	t := &tree{marker: marker}
+	in, _ := cmd.Stdin.(*os.File)
+	out, _ := cmd.Stdout.(*os.File)
+	if in != nil && out != nil && term.IsTerminal(int(out.Fd())) && !inBackground(in) {
+		t.terminal = int(in.Fd())
+		t.modes, _ = term.GetState(t.terminal) // nil if the input is no terminal
+	}
+	err := cmd.Start()
+	t.command = cmd.Process
+	return t, err
+}
+
+func (*tree) release() {}
+
+// kill kills the processes. The error names those that keep running.
+func (t *tree) kill() error {
+	members, err := t.suspend()
+	groups := make([]int, 0, len(members))
+	// Children go first: the death of a shell would continue its suspended jobs.
+	for _, pid := range slices.Backward(members) {
+		if group, err := unix.Getpgid(pid); err == nil {
+			groups = append(groups, group)
+		}
+		if failed := syscall.Kill(pid, syscall.SIGKILL); failed != nil && !errors.Is(failed, syscall.ESRCH) {
+			err = errors.Join(err, fmt.Errorf("cannot kill the command's process %d, so stop it yourself: %w", pid, failed))
+		}
+	}
+	t.restoreTerminal(groups)
+	return err
+}
+
+// suspend suspends the processes, so that none starts another or reacts to another's death. It returns them in
+// the order in which they were found.
+func (t *tree) suspend() (members []int, err error) {
+	if err := t.command.Signal(syscall.SIGSTOP); !errors.Is(err, os.ErrProcessDone) {
+		members = append(members, t.command.Pid)
+	}
+	for again := true; again; {
+		all, err := listProcesses(t.marker)
+		if err != nil {
+			return members, fmt.Errorf("cannot find the command's child processes, so stop them yourself: %w", err)
+		}
+		again = false
+		known := len(members)
+		members = appendDescendants(members, all)
+		for _, pid := range members[known:] {
+			// It may have started a child since it was listed. One that cannot be suspended could do so forever.
+			if syscall.Kill(pid, syscall.SIGSTOP) == nil {
+				again = true
+			}
+		}
+	}
+	return members, nil
+}
+
+// appendDescendants appends the marked processes, and all descendants of these and of the members.
+func appendDescendants(members []int, all []process) []int {
+	for known := -1; known < len(members); {
+		known = len(members)
+		for _, p := range all {
+			if (p.marked || slices.Contains(members, p.parent)) && !slices.Contains(members, p.pid) {
+				members = append(members, p.pid)
+			}
+		}
+	}
+	return members
+}
+
+// restoreTerminal does what a killed shell or full-screen program could not. It leaves the terminal alone unless one of
+// the killed groups, or this process's, has it.
+func (t *tree) restoreTerminal(killed []int) {
+	if t.modes == nil {
+		return
+	}
+	ours, _ := unix.Getpgid(0) // this process exists
+	owner, err := unix.IoctlGetInt(t.terminal, unix.TIOCGPGRP)
+	if err != nil || owner != ours && !slices.Contains(killed, owner) {
+		return
+	}
+	signal.Ignore(syscall.SIGTTOU) // which would suspend this process for taking the terminal
+	// If these fail, the terminal is gone.
+	_ = unix.IoctlSetPointerInt(t.terminal, unix.TIOCSPGRP, ours)
+	_ = term.Restore(t.terminal, t.modes)
+}

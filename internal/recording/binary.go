@@ -3,6 +3,7 @@ package recording
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"hash"
 	"slices"
 	"strconv"
@@ -77,12 +78,13 @@ func (b *binaryStream) nextHeader(data []byte) (end int, size int64) {
 const (
 	tarBlock                 = 512
 	tarSizeStart, tarSizeEnd = 124, 136
+	tarLinkStart             = 157 // the name of a link's target, which is all NULs for a file with content
 	tarMagicStart            = 257
 )
 
-// findTarHeader returns the end of the first whole tar header in data, or 0, and the size of the header's file.
+// findTarHeader returns the end of the first whole header of a file in data, or 0, and that file's size.
 func findTarHeader(data []byte) (end int, size int64) {
-	for start := 0; len(data)-start >= tarBlock; start++ {
+	for start := earliestTarHeader(data); len(data)-start >= tarBlock; start++ {
 		i := bytes.Index(data[start+tarMagicStart:], []byte("ustar"))
 		start += i
 		if i < 0 || len(data)-start < tarBlock {
@@ -95,13 +97,27 @@ func findTarHeader(data []byte) (end int, size int64) {
 	return 0, 0
 }
 
-// tarSize returns the size in a header of the POSIX or the GNU format.
+// earliestTarHeader returns a position before which no header of a file begins. It samples data for the NULs of the
+// link's name, which is much faster in compressed data than a search.
+func earliestTarHeader(data []byte) int {
+	const word = 8
+	at := tarLinkStart
+	for at+word <= len(data) && binary.LittleEndian.Uint64(data[at:]) != 0 {
+		at += tarMagicStart - tarLinkStart - word
+	}
+	return max(at-tarMagicStart, 0)
+}
+
+// tarSize returns the size in a file's header of the POSIX or the GNU format.
 func tarSize(header []byte) (size int64, ok bool) {
 	if magic := string(header[tarMagicStart:][:8]); magic != "ustar\x0000" && magic != "ustar  \x00" {
 		return 0, false
 	}
+	if link := header[tarLinkStart:tarMagicStart]; bytes.Count(link, []byte{0}) < len(link) {
+		return 0, false
+	}
 	field := header[tarSizeStart:tarSizeEnd]
-	if digits, binary := bytes.CutPrefix(field, []byte("\x80\x00\x00\x00\x00")); binary { // from 8 GiB on
+	if digits, base256 := bytes.CutPrefix(field, []byte("\x80\x00\x00\x00\x00")); base256 { // from 8 GiB on
 		for _, digit := range digits {
 			size = size<<8 | int64(digit)
 		}

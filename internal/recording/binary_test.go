@@ -102,6 +102,21 @@ func TestTextInABinaryStreamIsRecordedWhereverTheStreamIsSplit(t *testing.T) {
 	}
 }
 
+func TestATarHeaderIsFoundAtEveryOffset(t *testing.T) {
+	before := compressed(300)
+	header := archived(t, tar.FormatUSTAR, "text")[:tarBlock]
+	header = strings.Repeat("n", 100) + header[100:] // the longest name leaves only the link's NULs before the magic
+	link := header[:tarLinkStart] + "target" + header[tarLinkStart+6:]
+	for n := range before {
+		if end, size := findTarHeader([]byte(before[:n] + header)); end != n+tarBlock || size != 4 {
+			t.Errorf("after %d bytes: the end is %d, and the size %d", n, end, size)
+		}
+		if end, _ := findTarHeader([]byte(before[:n] + link)); end != 0 {
+			t.Errorf("after %d bytes: a link counts as a file", n)
+		}
+	}
+}
+
 func TestALineThatWasRecordedBeforeTheFirstNULIsNotRepeatedOrJoined(t *testing.T) {
 	for stream, want := range map[string]string{
 		"a\nname\x00\x00b\n":   "a\nname\nb\n",

@@ -2,6 +2,7 @@ package recording
 
 import (
 	"bytes"
+	"encoding/binary"
 	"unicode/utf8"
 )
 
@@ -100,6 +101,10 @@ func (t *textFinder) skip(data []byte) (start int) {
 			break
 		}
 		end := from + i + 1
+		if hasStrayContinuation((*[minText]byte)(data[end-minText:])) {
+			from = end
+			continue
+		}
 		n := textSuffix(data[:end], minText)
 		if n >= minText {
 			return lastRun(data[:end])
@@ -107,6 +112,18 @@ func (t *textFinder) skip(data []byte) (start int) {
 		from = end - n + minText - 1
 	}
 	return lastRun(data)
+}
+
+// hasStrayContinuation reports whether it finds a UTF-8 continuation byte after an ASCII one. That rules out nearly
+// all compressed data without a branch that the processor would mispredict.
+func hasStrayContinuation(data *[minText]byte) bool {
+	const highs = 0x8080808080808000 // without the first byte, whose predecessor is not in the word
+	var found uint64
+	for i := 0; i < minText; i += 8 {
+		w := binary.LittleEndian.Uint64(data[i:])
+		found |= w &^ (w << 1) &^ (w << 8)
+	}
+	return found&highs != 0
 }
 
 // lastRun returns the position after the last binary byte, or 0.

@@ -2,9 +2,11 @@ package sessions
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -155,4 +157,21 @@ func FuzzParseOwnEvent(f *testing.F) {
 			}
 		}
 	})
+}
+
+// With a terminal, binary output is recorded as text, with whatever escape sequences it happens to have.
+func TestTextAfterBinaryOutputOnATerminalIsFound(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{})
+	garbage := make([]byte, 20000)
+	for i := range 30 {
+		_, _ = random.Read(garbage) // never fails
+		event, err := json.Marshal([]any{0, codeOutput, string(garbage) + "\r\nDROP TABLE\r\nnext\r\n"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		if err := ExportText(&text, castOf(t, string(event))); err != nil || !strings.Contains(text.String(), "DROP TABLE") {
+			t.Errorf("output %d hides the text: %v", i, err)
+		}
+	}
 }

@@ -3,11 +3,11 @@
 package subprocess
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"slices"
 	"syscall"
 
@@ -21,7 +21,7 @@ type tree struct {
 	command *os.Process
 	marker  string
 
-	terminal int         // a file descriptor
+	terminal *os.File
 	modes    *term.State // the terminal's, before the command; nil if the command does not have it to itself
 }
 
@@ -36,8 +36,8 @@ func startTree(cmd *exec.Cmd, marker string) (*tree, error) {
 	in, _ := cmd.Stdin.(*os.File)
 	out, _ := cmd.Stdout.(*os.File)
 	if in != nil && out != nil && term.IsTerminal(int(out.Fd())) && !inBackground(in) {
-		t.terminal = int(in.Fd())
-		t.modes, _ = term.GetState(t.terminal) // nil if the input is no terminal
+		t.terminal = in
+		t.modes, _ = term.GetState(int(in.Fd())) // nil if the input is no terminal
 	}
 	err := cmd.Start()
 	t.command = cmd.Process
@@ -100,19 +100,25 @@ func appendDescendants(members []int, all []process) []int {
 	return members
 }
 
-// restoreTerminal does what a killed shell or full-screen program could not. It leaves the terminal alone unless one of
-// the killed groups, or this process's, has it.
+// restoreTerminal does what a killed shell or full-screen program could not. It leaves the terminal alone while the
+// group of another job has it.
 func (t *tree) restoreTerminal(killed []int) {
 	if t.modes == nil {
 		return
 	}
+	fd := int(t.terminal.Fd())
 	ours, _ := unix.Getpgid(0) // this process exists
-	owner, err := unix.IoctlGetInt(t.terminal, unix.TIOCGPGRP)
-	if err != nil || owner != ours && !slices.Contains(killed, owner) {
+	owner, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP)
+	if err != nil {
 		return
 	}
-	signal.Ignore(syscall.SIGTTOU) // which would suspend this process for taking the terminal
-	// If these fail, the terminal is gone.
-	_ = unix.IoctlSetPointerInt(t.terminal, unix.TIOCSPGRP, ours)
-	_ = term.Restore(t.terminal, t.modes)
+	if owner != ours && (slices.Contains(killed, owner) || errors.Is(syscall.Kill(-owner, 0), syscall.ESRCH)) {
+		// SIGTTOU would suspend this process for taking the terminal. A new child has that signal blocked.
+		child := exec.CommandContext(context.Background(), "/bin/sh", "-c", ":")
+		child.SysProcAttr = &syscall.SysProcAttr{Foreground: true, Pgid: ours, Ctty: fd}
+		_ = child.Run() // the next check shows whether it has worked
+	}
+	if !inBackground(t.terminal) {
+		_ = term.Restore(fd, t.modes) // it fails only if the terminal is gone
+	}
 }

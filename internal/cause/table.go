@@ -129,8 +129,8 @@ var table = map[Cause]entry{
 	},
 	OtherPriorityLevel: {
 		text: "seems to belong to another cluster: it names a priority level that this one has never named",
-		remedy: "check whether the address was reassigned; if it is this cluster's, make it the kubeconfig's server " +
-			"or let the kubeconfig's user get the namespace kube-system, and restart kuberelay",
+		remedy: "check whether the address was reassigned; if it is the right server, as after a rebuild of the cluster, " +
+			"restart kuberelay with it as the kubeconfig's server",
 	},
 	Loop:      {remedy: "use a kubeconfig that points to the cluster, and not to this kuberelay"},
 	Mislisted: {remedy: "check whether the address was reassigned", viaHosts: askAboutHost},

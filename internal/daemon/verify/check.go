@@ -175,7 +175,9 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	case failure.Withheld:
 		c.response.kind = forbidden
 	}
-	c.levels.add(failure.FlowControl, failure.Withheld)
+	if failure.Withheld { // the level of a 429 or a 5xx is unknown if this request usually succeeds
+		c.levels.add(failure.FlowControl, true)
+	}
 	r := c.record
 	delay := failure.RetryAfter
 	r.tracker.mu.Lock()
@@ -243,7 +245,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	c.response.ready = c.probe.Regular && c.probe.Kind == health.Pass
 	c.response.listedHost = c.probe.ListedHost
 
-	verified, err := c.evaluate(a)
+	verified, err := c.evaluate(a, now)
 	if verified {
 		c.markVerified(now)
 		t.noteStartup(c.probe, t.hidden && t.epoch != oldEpoch, now)
@@ -291,7 +293,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 }
 
 // evaluate reports whether the check verifies the address a. An error says why it must not get requests.
-func (c *Check) evaluate(a snapshot) (verified bool, err error) {
+func (c *Check) evaluate(a snapshot, now time.Time) (verified bool, err error) {
 	t := c.record.tracker
 	byCA := c.verifiesByCA(a)
 	switch {
@@ -304,7 +306,7 @@ func (c *Check) evaluate(a snapshot) (verified bool, err error) {
 	default:
 		verified, err = t.evaluate(c.response, a)
 	}
-	verified, err = c.compareLevels(a, verified, err)
+	verified, err = c.compareLevels(a, verified, err, now)
 	if verified && byCA {
 		c.record.credential.byCA = true
 	}
@@ -344,6 +346,7 @@ func (c *Check) recordOutcome(err error, now time.Time) {
 		startingHost := p.Host != nil && p.Host.Problem == hosts.Unidentified
 		probeFailed := p.Kind != health.Pass && !startingHost
 		r.failing = p.Mismatch != nil || probeFailed
+		r.unanswered = p.Code == 0
 	}
 	if c.response.kind != noResponse {
 		r.readsFailSince = time.Time{}

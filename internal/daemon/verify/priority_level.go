@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cause"
@@ -16,7 +17,7 @@ import (
 //
 //   - A Verified address adds the levels that it names to the cluster's.
 //   - Another address is refused while it names only unknown levels. If it names none, its certificate suffices.
-//   - A primary address replaces the cluster's levels, unless a Verified one still names them.
+//   - A primary address replaces the cluster's levels, unless another one still names them.
 
 // maxLevels is how many levels a tracker remembers. A cluster in which nothing changes names up to six.
 const maxLevels = 32
@@ -24,7 +25,7 @@ const maxLevels = 32
 // ErrOtherLevel is wrapped by the error for an address that names only unknown levels.
 var ErrOtherLevel = errors.New(cause.OtherPriorityLevel.Text())
 
-var errNoLevelYet = errors.New("not verified to belong to the cluster: it has not named the UID of a priority level yet")
+var errNoLevelYet = errors.New("not verified to belong to the cluster: it has not named a known priority level yet")
 
 // clusterLevels is what a [Tracker] knows about the cluster's levels.
 type clusterLevels struct {
@@ -86,7 +87,7 @@ func (n *namedLevels) addProbe(p Probe) {
 	if !p.Regular {
 		return
 	}
-	n.add(p.FlowControl, p.Kind == health.Pass)
+	n.add(p.FlowControl, p.Kind == health.Pass || p.Host != nil)
 	n.anonymous = p.Credential == CredentialOmitted || p.CredentialErr != nil
 	if a := p.Repeated; a != nil && a.Code != 0 {
 		n.add(a.FlowControl, a.Kind == health.Pass)
@@ -133,14 +134,14 @@ func (r *Record) NeedsAnonymousLevel(p Probe, verified bool) bool {
 }
 
 // compareLevels applies a check's levels to the verdict of the other rules. a is the address before the check.
-func (c *Check) compareLevels(a snapshot, verified bool, err error) (bool, error) {
+func (c *Check) compareLevels(a snapshot, verified bool, err error, now time.Time) (bool, error) {
 	r, t, named := c.record, c.record.tracker, &c.levels
 	if r.removed() || a.state == Foreign && !verified || errors.As(err, new(ForeignError)) {
 		return verified, err
 	}
 	known := named.anyOf(t.levels.uids)
 	differs := !known && len(named.uids) > 0 && !named.starting
-	r.noteLevels(*named, known)
+	r.noteLevels(a, *named, known)
 	switch {
 	case !verified && differs && r.levels.state == levelRefuted:
 		return false, r.otherLevel()
@@ -152,32 +153,28 @@ func (c *Check) compareLevels(a snapshot, verified bool, err error) (bool, error
 	case len(t.levels.uids) == 0:
 		t.levels.provisional = true
 	case known, c.response.kind == hasUID:
-	case differs && r.replacesLevels(a):
-		c.replacedLevels = !t.levels.provisional
-		t.levels = clusterLevels{}
-		t.epoch++
+	case differs && a.Primary && t.levels.provisional:
+		t.forgetLevels()
+	case differs && (a.state != Verified || r.unanswered):
+		if replaces, err := r.judgeUnknownLevels(a, now); !replaces {
+			return false, err
+		}
+		t.forgetLevels()
+		c.replacedLevels = true
 	case a.state == Verified, a.Primary && t.levels.provisional:
-	case differs:
-		if a.otherNamesLevel { // so that the other's end does not make this one the cluster
-			r.levels.state = levelRefuted
-		}
-		return false, r.otherLevel()
 	case named.starting, !named.conclusive:
-		if a.exempt() {
-			return false, nil
-		}
-		return false, errNoLevelYet
+		return false, awaitLevels(a)
 	}
 	c.learnLevels(a)
 	return true, nil
 }
 
 // noteLevels records the levels that the address has named. A response that says nothing changes nothing.
-func (r *Record) noteLevels(named namedLevels, known bool) {
+func (r *Record) noteLevels(a snapshot, named namedLevels, known bool) {
 	switch {
 	case known:
 		r.levels = addressLevels{levelKnown, named}
-	case !named.conclusive, named.starting:
+	case !named.conclusive, named.starting, len(named.uids) == 0 && a.state == Verified:
 	case len(named.uids) == 0, len(r.tracker.levels.uids) == 0:
 		r.levels = addressLevels{}
 	case r.levels.state != levelRefuted || !named.anyOf(r.levels.named.uids):
@@ -185,11 +182,44 @@ func (r *Record) noteLevels(named namedLevels, known bool) {
 	}
 }
 
-// replacesLevels reports whether an address with unknown levels defines the cluster anew. kubectl would use a primary
-// address, and nothing shows whether the levels have changed or the address.
-func (r *Record) replacesLevels(a snapshot) bool {
-	undisputed := a.state != Verified && !a.otherNamesLevel && r.levels.state != levelRefuted
-	return a.Primary && (r.tracker.levels.provisional || undisputed)
+// judgeUnknownLevels reports whether the unknown levels of what may be a new process replace the cluster's. That needs
+// a primary address, which kubectl would use, and no other address that may still name the old levels.
+func (r *Record) judgeUnknownLevels(a snapshot, now time.Time) (replaces bool, err error) {
+	undecided := false
+	for _, other := range r.tracker.records {
+		switch known := other.levels.state == levelKnown; {
+		case other == r, other.address.Unprobed:
+		case known && other.state(now) == Verified:
+			r.levels.state = levelRefuted
+		case known && !other.failing, other.primary() && other.lastProbe == 0:
+			undecided = true
+		}
+	}
+	switch {
+	case !a.Primary, r.levels.state == levelRefuted:
+		return false, r.otherLevel()
+	case undecided:
+		return false, awaitLevels(a)
+	}
+	return true, nil
+}
+
+// awaitLevels returns the error for an address whose levels cannot be compared yet.
+func awaitLevels(a snapshot) error {
+	if a.exempt() {
+		return nil
+	}
+	return errNoLevelYet
+}
+
+func (t *Tracker) forgetLevels() {
+	t.levels = clusterLevels{}
+	t.epoch++
+	for _, r := range t.records {
+		if r.levels.state == levelKnown {
+			r.levels = addressLevels{}
+		}
+	}
 }
 
 // learnLevels is called for a check that has verified its address.

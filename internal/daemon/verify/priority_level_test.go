@@ -5,9 +5,11 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // noHeader is the level of a server without API Priority and Fairness.
@@ -50,6 +52,7 @@ func (f *fixture) mayDial(i int) bool {
 }
 
 func TestWhichAddressesLevelsVerify(t *testing.T) {
+	resolved := Address{Primary: true}
 	three := func() *fixture { return track(server, configured, configured) }
 	for name, c := range map[string]struct {
 		*fixture
@@ -68,8 +71,14 @@ func TestWhichAddressesLevelsVerify(t *testing.T) {
 		"it changes while a server is down":   {limited().restart(1).names(1, "b").names(0, "b").names(1, "b"), [2]bool{true, true}},
 		"the servers disagree":                {limited().names(0, "b").names(1, "a").restart(1).names(1, "a"), [2]bool{true, true}},
 		"the cluster is rebuilt":              {limited().restart(0, 1).names(1, "b").names(0, "b").names(1, "b"), [2]bool{true, true}},
-		"a server of the old one returns":     {limited().restart(0, 1).names(0, "b").names(1, "a"), [2]bool{true, false}},
-		"one that is not ready holds out":     {limited().after(1, timesOut, noReply).restart(0).names(0, "b"), [2]bool{true, false}},
+		"a server of the old one returns":     {limited().dies(1).restart(0).names(0, "b").names(1, "a"), [2]bool{true, false}},
+		"the other server is slow":            {limited().after(1, timesOut, noReply).restart(0).names(0, "b"), [2]bool{false, true}},
+		"only its 403 names a level":          {limited().after(1, passes, noReply).restart(0).names(0, "b"), [2]bool{false, true}},
+		"the primary changes while idle":      {limited().advance(time.Hour).names(0, "b").names(1, "a"), [2]bool{false, true}},
+		"the levels change while idle":        {limited().advance(time.Hour).names(0, "b").names(1, "b").advance(readRetryInterval).names(0, "b").names(1, "b"), [2]bool{true, true}},
+		"an address changes during a timeout": {limited().after(1, timesOut, noReply).names(1, "b"), [2]bool{true, false}},
+		"one of a name's addresses changes":   {track(resolved, resolved).cached("a").names(0, "b").names(1, "a"), [2]bool{false, true}},
+		"all of them change":                  {track(resolved, resolved).cached("a").names(0, "b").names(1, "b").advance(readRetryInterval).names(0, "b"), [2]bool{true, true}},
 		"another cluster takes the primary":   {limited().restart(0).names(0, "b"), [2]bool{false, true}},
 		"and the last server dies":            {limited().restart(0).names(0, "b").dies(1).names(0, "b"), [2]bool{false, false}},
 		"the primary is first to see an edit": {limited().restart(0).names(0, "b").names(1, "b").names(0, "b"), [2]bool{true, true}},
@@ -116,6 +125,20 @@ func TestACheckForAWriteComparesLevelsToo(t *testing.T) {
 	}
 }
 
+func TestOverloadIsNoSignOfAnotherCluster(t *testing.T) {
+	ours := naming(passes, "exempt")
+	throttled := reply{failure: health.IdentityError{Throttled: true, FlowControl: flowControl("global-default")}}
+	f := track(server, configured).after(0, ours, prodUID).after(1, ours, prodUID).restart(0, 1)
+	f.after(0, timesOut, throttled).after(0, timesOut, throttled).after(1, ours, prodUID)
+	want(t, "the UID was requested", f.at[0].readFailure != "", true)
+	want(t, "the throttled server is another cluster's", f.at[0].WasForeign(), false)
+}
+
+func TestAHostNeedsNoLevel(t *testing.T) {
+	drained := regular(health.Result{Kind: health.NotReady, Code: 200, Host: &hosts.Report{UIDHidden: true, Problem: hosts.Drained}})
+	want(t, "its state", track(server, configured).names(0, "a").after(1, drained, noReply).state(1), Verified)
+}
+
 func TestARefusalNamesItsCause(t *testing.T) {
 	f := limited().restart(1)
 	_, err := f.probe(1, naming(passes, "b"), forbiddenWith("b"))
@@ -150,7 +173,7 @@ func TestLevelsAreSavedWhenTheyChange(t *testing.T) {
 	}
 	want(t, "how many are kept", len(f.Levels()), maxLevels)
 
-	effects, _ := f.restart(0, 1).probe(0, naming(passes, "c"), forbiddenWith("c"))
+	effects, _ := f.dies(1).restart(0).probe(0, naming(passes, "c"), forbiddenWith("c"))
 	want(t, "a rebuild", effects, Effects{SaveLevels: true, NewLevels: true, ProbeOthers: true})
 	want(t, "the levels after it", slices.Equal(f.Levels(), []string{"c"}), true)
 

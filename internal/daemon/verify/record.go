@@ -36,6 +36,7 @@ type Record struct {
 	lastProbe     int   // the number of the latest probe that has finished
 	lastErr       error // why that probe denied the address requests
 	failing       bool  // the latest regular probe has failed
+	unanswered    bool  // it has got no response, so no open connection shows that the process is still the same
 
 	noGrant bool // its latest response was that of a host without a grant for the client
 	gone    bool // it is DOWN, and its latest probe got no report
@@ -138,7 +139,6 @@ type snapshot struct {
 	primariesFail   bool // every primary address has failed its latest probe, or keeps failing the UID request
 	primaryPasses   bool // some primary address has not failed its latest probe, and gets the credential
 	otherVerified   bool // another address is Verified and not DOWN
-	otherNamesLevel bool // another address is Verified, passes its probes, and names the cluster's levels
 	namedTestServer bool // see [testServers]
 	wasForeign      bool // see [Record.WasForeign]
 
@@ -167,9 +167,8 @@ func (r *Record) snapshot(now time.Time) snapshot {
 			if other.primary() && other.noGrant && !other.gone {
 				s.primaryHasNoGrant = true
 			}
-			if other != r && other.state(now) == Verified {
-				s.otherVerified = s.otherVerified || !other.down
-				s.otherNamesLevel = s.otherNamesLevel || !other.failing && other.levels.state == levelKnown
+			if other != r && !other.down && other.state(now) == Verified {
+				s.otherVerified = true
 			}
 		}
 	}

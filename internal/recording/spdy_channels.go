@@ -1,13 +1,14 @@
 package recording
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 
 	"github.com/moby/spdystream/spdy"
+
+	"github.com/kuberelay/kuberelay/proxy/frame"
 )
 
 // spdyStreams holds the ID of each channel's stream, or 0 if the client has not opened it. The readers
@@ -60,19 +61,17 @@ func (s *spdyChannels) read(pieces []piece, p []byte) (_ []piece, err error) {
 	return pieces, err
 }
 
-func (s *spdyChannels) output(data []byte) []byte { return s.frame(stdout, 0, data) }
+func (s *spdyChannels) output(data []byte) []byte { return s.frame(stdout, false, data) }
 
 func (s *spdyChannels) ending(message []byte) []byte {
-	return s.frame(status, spdy.DataFlagFin, message)
+	return s.frame(status, true, message)
 }
 
 // frame returns a data frame, or nil if the client has not opened the channel's stream.
-func (s *spdyChannels) frame(on channel, flags spdy.DataFlags, data []byte) []byte {
+func (s *spdyChannels) frame(on channel, fin bool, data []byte) []byte {
 	id := s.streams[on].Load()
 	if id == 0 {
 		return nil
 	}
-	b := binary.BigEndian.AppendUint32(nil, id)
-	b = binary.BigEndian.AppendUint32(b, uint32(flags)<<24|uint32(len(data)))
-	return append(b, data...)
+	return frame.SPDYData(id, fin, data)
 }

@@ -2,12 +2,11 @@ package recording
 
 import (
 	"bytes"
-	"encoding/json"
 	"io"
 	"slices"
 	"sync"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"github.com/kuberelay/kuberelay/internal/proxy/errorstream"
 )
 
 // Tap intercepts an exec session's connection. It forwards data only after passing it to the recording.
@@ -38,20 +37,15 @@ func (t *Tap) Join(from io.Reader, to io.Writer) (io.Reader, io.Writer) {
 	return &t.up, &t.down
 }
 
-// maxReason bounds the message with which a session is ended.
-const maxReason = 1 << 10
-
 // Explain tells the client why kuberelay ends its session, in the format of an API server's error. Call it after
 // the last write. It always returns true: if it cannot send the message, the tunnel must not send one either.
 func (t *Tap) Explain(cause error) bool {
 	if t.down.torn || t.down.exited {
 		return true
 	}
-	text := "kuberelay has ended the exec session: " + shorten(cause.Error(), maxReason)
-	message := []byte(text)
+	message := []byte(errorstream.Reason(cause))
 	if t.protocol.version >= 4 {
-		failure := metav1.Status{Status: metav1.StatusFailure, Reason: metav1.StatusReasonInternalError, Message: text}
-		message, _ = json.Marshal(failure) // strings always marshal
+		message = errorstream.Failure(cause)
 	}
 	_, _ = t.down.client.Write(t.down.frames.ending(message)) // on error the client has left
 	return true
@@ -75,6 +69,9 @@ func (d *direction) record(p []byte) error {
 	if err != nil {
 		return d.shell.fail(&malformedError{d.side, err})
 	}
+	if !d.exited {
+		pieces = withoutPlaceholders(pieces)
+	}
 	if len(pieces) == 0 {
 		return nil
 	}
@@ -87,8 +84,21 @@ func (d *direction) record(p []byte) error {
 	if err := d.shell.record(pieces); err != nil {
 		return err
 	}
-	d.exited = d.exited || slices.ContainsFunc(pieces, func(p piece) bool { return p.channel == status })
+	d.exited = d.exited || slices.ContainsFunc(pieces, isStatus)
 	return nil
+}
+
+func isStatus(p piece) bool { return p.channel == status }
+
+// withoutPlaceholders removes what an upstream kuberelay has sent in front of the exit status.
+func withoutPlaceholders(pieces []piece) []piece {
+	for {
+		i := slices.IndexFunc(pieces, isStatus)
+		if i < 0 || string(pieces[i].data) != errorstream.Placeholder {
+			return pieces
+		}
+		pieces = slices.Delete(pieces, i, i+1)
+	}
 }
 
 // malformedError ends a session regardless of onFailure. Otherwise, any client could stop its own recording.

@@ -191,6 +191,24 @@ func TestTheReasonFollowsHalfAFrame(t *testing.T) {
 	}
 }
 
+func TestAnUpstreamKuberelaysPlaceholderIsNoExitStatus(t *testing.T) {
+	w := spdyWire("v4.channel.k8s.io")
+	r := newRig(t, Config{})
+	c := r.open(w, func(r *Request) { r.Notice = "Recorded." })
+	must(t, c.fromServer(slices.Concat(w.frame(status, " "), w.frame(status, " "), w.frame(stdout, "row"))))
+	c.tap.Explain(errors.New("why"))
+	var told metav1.Status
+	must(t, json.Unmarshal([]byte(c.seen()[status]), &told))
+	equal(t, told.Message, "kuberelay has ended the exec session: why")
+	result := c.Close(Outcome{EndedBy: "upstream"})
+	equal(t, []string{result.EndedBy, result.Error}, []string{"upstream", ""})
+	c.wantEvents("o Recorded.\r\nrow", "m the API server has closed the connection without an exit status")
+
+	c = r.open(w)
+	must(t, c.fromServer(slices.Concat(w.frame(status, " "), w.frame(status, "not"), w.frame(status, " "), w.frame(status, "found"))))
+	equal(t, c.Close(Outcome{}).Error, "not found")
+}
+
 func TestOldProtocolsGetTheReasonAsText(t *testing.T) {
 	c := newRig(t, Config{}).open(webSocketWire(""))
 	c.tap.Explain(errors.New("why"))

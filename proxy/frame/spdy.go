@@ -27,3 +27,14 @@ func (f *SPDY) Step(p []byte) (n int) {
 	f.left -= payload
 	return n + payload
 }
+
+// SPDYData returns a data frame with less than 16 MiB of data. fin makes it the last one of its stream.
+func SPDYData(stream uint32, fin bool, data []byte) []byte {
+	flagsAndLength := uint32(len(data))
+	if fin {
+		flagsAndLength |= 1 << 24
+	}
+	b := binary.BigEndian.AppendUint32(make([]byte, 0, 8+len(data)), stream)
+	b = binary.BigEndian.AppendUint32(b, flagsAndLength)
+	return append(b, data...)
+}

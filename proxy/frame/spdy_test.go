@@ -25,3 +25,11 @@ func TestAStepEndsWithItsFrame(t *testing.T) {
 		}
 	}
 }
+
+func TestSPDYData(t *testing.T) {
+	for fin, want := range map[bool]string{false: "\x00\x00\x01\x03\x00\x00\x00\x02hi", true: "\x00\x00\x01\x03\x01\x00\x00\x02hi"} {
+		if got := SPDYData(0x103, fin, []byte("hi")); string(got) != want {
+			t.Errorf("with fin %t: %q, want %q", fin, got, want)
+		}
+	}
+}

@@ -14,17 +14,14 @@ type WebSocket struct {
 	header [14]byte // header of the next frame: 2 to 14 bytes
 	got    int      // how many bytes of the header have come
 	left   uint64   // bytes of the payload still to come
+	closed bool     // a close frame has come
 }
 
 // Boundary reports whether the bytes seen so far end at a frame boundary.
 func (f *WebSocket) Boundary() bool { return f.got == 0 && f.left == 0 }
 
-// Advance consumes the next bytes of the connection.
-func (f *WebSocket) Advance(p []byte) {
-	for len(p) > 0 {
-		p = p[f.Step(p):]
-	}
-}
+// Closed reports whether the header of a close frame has been seen.
+func (f *WebSocket) Closed() bool { return f.closed }
 
 // Step consumes the next bytes of the connection up to the end of a frame, and returns their number.
 func (f *WebSocket) Step(p []byte) (n int) {
@@ -34,6 +31,7 @@ func (f *WebSocket) Step(p []byte) (n int) {
 		n += copied
 		if f.got >= 2 && f.got == f.size() {
 			f.left = f.payload()
+			f.closed = f.closed || f.header[0] == closeFrame
 			f.got = 0
 			break
 		}
@@ -73,15 +71,20 @@ func (f *WebSocket) payload() uint64 {
 	}
 }
 
-// PolicyViolation is the close code of a connection that is no longer allowed
-// (RFC 6455, section 7.4.1).
-const PolicyViolation = 1008
+// closeFrame is the first byte of a close frame.
+const closeFrame = 0x88
+
+// Close codes (RFC 6455, section 7.4.1).
+const (
+	PolicyViolation = 1008 // the connection is no longer allowed
+	InternalError   = 1011 // the connection cannot be served any longer
+)
 
 // Close returns a server's close frame with a code and a reason, of
 // which up to 123 bytes are sent.
 func Close(code uint16, reason string) []byte {
 	reason = message.CutWith(reason, 123, "") // half a character would be a protocol error
-	frame := append(make([]byte, 0, 4+len(reason)), 0x88, byte(2+len(reason)))
+	frame := append(make([]byte, 0, 4+len(reason)), closeFrame, byte(2+len(reason)))
 	frame = binary.BigEndian.AppendUint16(frame, code)
 	return append(frame, reason...)
 }

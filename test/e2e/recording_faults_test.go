@@ -66,14 +66,13 @@ func checkEnd(t *testing.T, got result, words ...string) {
 	}
 }
 
-// checkBrokenOff checks how kubectl has ended when its connection broke. With SPDY it takes
-// that for success.
-func (v *visit) checkBrokenOff(got result) {
+// checkKilled checks how kubectl has ended when kuberelay was killed.
+func (v *visit) checkKilled(got result) {
 	v.t.Helper()
 	if v.program.upgrade == "websocket" {
 		checkEnd(v.t, got, "close 1006 (abnormal closure)")
-	} else if got.code != 0 || got.stderr != "" {
-		v.t.Errorf("kubectl exits with %d and says %q, want 0 and nothing", got.code, got.stderr)
+	} else {
+		checkEnd(v.t, got, `error stream protocol error: unexpected end of JSON input in " "`)
 	}
 }
 
@@ -205,7 +204,7 @@ func TestRecordingWhenKuberelayIsKilled(t *testing.T) {
 		if err := b.process.Wait(); err == nil || !strings.Contains(err.Error(), "killed") {
 			t.Fatalf("kuberelay has ended with %v, want it killed", err)
 		}
-		v.checkBrokenOff(shown)
+		v.checkKilled(shown)
 		files, err := filepath.Glob(filepath.Join(b.directory, "*.cast"))
 		if err != nil || len(files) != 1 {
 			t.Fatalf("the recordings are %v, %v, want one", files, err)
@@ -278,7 +277,7 @@ func TestRecordingWhenTheAPIServerIsKilled(t *testing.T) {
 		v, w := visits[program], windows[program]
 		v.t, w.t, b.audit.t = t, t, t
 		shown := w.end()
-		v.checkBrokenOff(shown)
+		checkEnd(t, shown, "kuberelay has ended the exec session")
 		v.recording("").checkHasAllOf(t, shown.stdout)
 		v.checkEndedBy("upstream")
 		b.checkRecovered(t, program)

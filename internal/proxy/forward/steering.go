@@ -216,7 +216,7 @@ func (x *exchange) endSteering() {
 
 // isWebSocketExec reports whether the request's 101 does not show that it has succeeded: see [execError].
 func (r *Request) isWebSocketExec() bool {
-	return (r.Target.Subresource == "exec" || r.Target.Subresource == "attach") && r.WebSocket()
+	return r.isExec() && r.WebSocket()
 }
 
 // endExecSteering is endSteering for such a request, after its tunnel has ended.

@@ -1,10 +1,9 @@
 package forward
 
 import (
+	"bytes"
 	"context"
-	"errors"
 	"io"
-	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/errorstream"
 	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -69,24 +69,37 @@ func (r reply) tunnel(tap Tap) {
 	r.Observer.Answered()
 	silence.KeepAlive(server, r.Listener.KeepAlive)
 
-	// Cancelling the attempt ends the tunnel. The API server's side is closed first, so that the
+	// Cancelling the attempt ends the tunnel. Reading from the API server stops first, so that the
 	// last frame to the client is known before the client is sent the reason.
+	interrupted := make(chan struct{})
 	stop := tunnelEndGuard.OnDone(ctx, func() {
 		_ = client.SetWriteDeadline(time.Now().Add(tunnelCloseTimeout)) // an error means that it is closed already
-		server.Close()
-	})
+		if !r.isExec() || server.SetReadDeadline(time.Now()) != nil {
+			server.Close()
+		}
+	}, func() { close(interrupted) })
 	defer stop()
 	r.Flight.Streaming(true, nil)
 	if _, err := client.Write(server.Head()); err != nil {
 		r.Result.BrokenBy = err
 		return
 	}
-	down := direction{dst: client, src: server, frames: new(frame.WebSocket), findsError: r.isWebSocketExec()}
+	down := direction{dst: client, src: server, findsError: r.isWebSocketExec()}
 	up := direction{dst: &untilClosed{server: server}, src: buffered.Reader}
+	end := ending{client: client, tap: tap, exec: r.isExec()}
+	switch {
+	case r.WebSocket():
+		end.webSocket = new(frame.WebSocket)
+		down.frames = end.webSocket
+	case end.exec && errorstream.HasStatus(r.attempt.resp.Header):
+		up.dst, end.errorStream = errorstream.Follow(up.dst, client) // behind the tap, which must not record its frames
+		down.dst = end.errorStream
+		down.frames = new(frame.SPDY)
+	}
 	if tap != nil {
 		up.src, down.dst = tap.Join(up.src, down.dst)
 	}
-	if r.Target.Subresource == "exec" || r.Target.Subresource == "attach" {
+	if end.exec {
 		up.dst, down.dst = interceptPings(r.WebSocket(), up.dst, down.dst)
 	}
 	var directions sync.WaitGroup
@@ -107,13 +120,21 @@ func (r reply) tunnel(tap Tap) {
 	if first != io.EOF {
 		r.Result.BrokenBy = first
 	}
+	linger := false // the client is to read what was sent last
 	if cause := context.Cause(ctx); cause != nil {
 		r.Result.BrokenBy = cause
+		<-interrupted
 		last := <-fromServer
 		r.Debug("tunnel is ended from here", zap.NamedError("last", last))
-		down.sendCloseReason(client, tap, r.WebSocket(), cause)
+		if end.exec && tap == nil { // a tap passes on only whole frames
+			down.finishFrame(client, server)
+		}
+		linger = end.sendCloseReason(cause) && end.exec
+	} else if r.Result.closedBy == flight.CloseUpstream {
+		end.reportLostServer()
+		linger = stop()
 	}
-	if r.Result.closedBy == flight.CloseUpstream && stop() && client.SetReadDeadline(time.Now()) == nil {
+	if linger && client.SetReadDeadline(time.Now()) == nil {
 		closeClient = func() { duplex.Linger(client) }
 	} else {
 		client.Close()
@@ -126,8 +147,13 @@ func (r reply) tunnel(tap Tap) {
 	r.Debug("tunnel ended", zap.String("upstream", r.Result.Upstream), zap.Error(r.Result.BrokenBy))
 }
 
-// tunnelCloseTimeout is half of closeTimeout, because a tunnel waits twice: for its last frame, and
-// for the reason.
+// isExec reports whether the request is for an exec or attach session.
+func (r *Request) isExec() bool {
+	return r.Target.Subresource == "exec" || r.Target.Subresource == "attach"
+}
+
+// tunnelCloseTimeout bounds each wait of a tunnel that kuberelay ends: for its last write, for the rest
+// of that frame, and for the reason. Together they stay below a second.
 const tunnelCloseTimeout = closeTimeout / 2
 
 // untilClosed writes to the server, and discards the client's bytes once that has failed. The other
@@ -150,7 +176,10 @@ type direction struct {
 	dst    io.Writer
 	src    io.Reader
 	bytes  int64
-	frames *frame.WebSocket // tracks frame boundaries; nil if they are not needed
+	frames frameTracker // nil if frame boundaries are not needed
+
+	interrupted bool   // pass has ended because of its context, and not at a failed write
+	unsent      []byte // what pass had read by then
 
 	findsError bool // execError is wanted
 	execError  *steering.ServerError
@@ -164,8 +193,10 @@ func (d *direction) pass(ctx context.Context) error {
 		n, err := d.src.Read(*buf)
 		// Check the context before passing data on. An API server can answer TLS's close_notify
 		// before Close has closed the socket, and its normal close of the WebSocket would tell the
-		// client that the command has succeeded.
+		// client that the stream is complete.
 		if ctx.Err() != nil {
+			d.interrupted = true
+			d.unsent = bytes.Clone((*buf)[:n])
 			return context.Cause(ctx)
 		}
 		if d.findsError && d.execError == nil {
@@ -174,8 +205,8 @@ func (d *direction) pass(ctx context.Context) error {
 		if n > 0 {
 			written, werr := d.dst.Write((*buf)[:n])
 			d.bytes += int64(written)
-			if d.frames != nil {
-				d.frames.Advance((*buf)[:written])
+			for at := 0; d.frames != nil && at < written; {
+				at += d.frames.Step((*buf)[at:written])
 			}
 			if werr != nil {
 				return werr
@@ -185,20 +216,4 @@ func (d *direction) pass(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// sendCloseReason tells the client why kuberelay ends its tunnel. It uses the tap if possible.
-// Otherwise it sends a WebSocket close frame, unless another frame is only partly sent. Other
-// protocols have no message for a reason.
-func (d *direction) sendCloseReason(client net.Conn, tap Tap, webSocket bool, cause error) {
-	// On a busy machine, the deadline for the last frame may have passed by now.
-	_ = client.SetWriteDeadline(time.Now().Add(tunnelCloseTimeout))
-	if tap != nil && tap.Explain(cause) {
-		return
-	}
-	ended, ok := errors.AsType[*flight.EndedError](cause)
-	if !ok || !webSocket || !d.frames.Boundary() {
-		return
-	}
-	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // fails if the client has left
 }

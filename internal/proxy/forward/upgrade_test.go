@@ -24,8 +24,8 @@ func TestTheReasonIsSentAfterTheLastFramesDeadline(t *testing.T) {
 	}
 	go func() {
 		defer client.Close()
-		down := direction{dst: client, frames: new(frame.WebSocket)}
-		down.sendCloseReason(client, nil, true, &flight.EndedError{Reason: flight.CloseRevoked, Message: "revoked"})
+		e := ending{client: client, webSocket: new(frame.WebSocket)}
+		e.sendCloseReason(&flight.EndedError{Reason: flight.CloseRevoked, Message: "revoked"})
 	}()
 	if got, err := io.ReadAll(end); err != nil || string(got) != "\x88\x09\x03\xf0revoked" {
 		t.Errorf("the client got %q, %v, want a close frame with the reason", got, err)

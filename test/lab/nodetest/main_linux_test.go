@@ -76,6 +76,9 @@ func prepareAndIsolate() (int, error) {
 			return 1, err
 		}
 	}
+	if err := buildExecClient(ctx, dir); err != nil {
+		return 1, err
+	}
 	return lab.Isolate(ctx, dir)
 }
 

@@ -22,6 +22,8 @@ type route struct {
 	server string
 	flags  []string // for kubectl and kuberelay forward
 	config string   // the flag for the commands that ask a kuberelay serve
+
+	kuberelay *os.Process // that the client connects to
 }
 
 func (r route) kubectl(t *testing.T, args ...string) *exec.Cmd {
@@ -38,24 +40,32 @@ func direct() route {
 	return route{name: "direct", server: cluster.Servers[0].URL(), flags: []string{"--kubeconfig=" + cluster.Kubeconfig()}}
 }
 
-func start(t *testing.T, args ...string) *launch.Process {
+// process is a program that runs until the test ends.
+type process struct {
+	*launch.Process
+	cmd *exec.Cmd
+}
+
+func start(t *testing.T, args ...string) process {
 	t.Helper()
-	p, err := launch.Start(command(t, args...))
+	cmd := command(t, args...)
+	p, err := launch.Start(cmd)
 	check(t, err)
 	t.Cleanup(func() {
 		if p.Wait(); t.Failed() { // it is killed with the test's context
 			t.Logf("the end of the log of %s:\n%s", args[1], p.Stderr.String()[max(0, len(p.Stderr.String())-1000):])
 		}
 	})
-	return p
+	return process{p, cmd}
 }
 
-func proxy(t *testing.T) route {
+func proxy(t *testing.T, flags ...string) route {
 	t.Helper()
-	p := start(t, *binary, "proxy", "--kubeconfig="+cluster.Kubeconfig(), "--port=0", "--policy=round-robin", "--reject-paths=^$")
+	args := []string{*binary, "proxy", "--kubeconfig=" + cluster.Kubeconfig(), "--port=0", "--policy=round-robin", "--reject-paths=^$"}
+	p := start(t, append(args, flags...)...)
 	address, err := p.Address(step(t), launch.Proxy)
 	check(t, err)
-	return route{name: "proxy", server: "http://" + address, flags: []string{"--server=http://" + address}}
+	return route{name: "proxy", server: "http://" + address, flags: []string{"--server=http://" + address}, kuberelay: p.cmd.Process}
 }
 
 const token = "kuberelay_0123456789abcdefghijklmnopqrstuvwxyzABCDEFG"
@@ -67,7 +77,7 @@ credentials: [{name: admin, kubeconfig: {path: %[1]s}}]
 policies:
 - {name: all, rules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"]}, {verbs: ["*"], nonResourceURLs: ["*"]}]}
 clients:
-- {name: ann, match: [{tokenSHA256: %[2]x}], grants: [{cluster: lab, credential: admin, policy: all, record: true}]}
+- {name: ann, match: [{tokenSHA256: %[2]x}], grants: [{cluster: lab, credential: admin, policy: all, record: %[8]t}]}
 listeners:
 - {name: team, address: "%[3]s", mode: shared, cluster: lab, identify: [bearer], tls: {certFile: %[4]s, keyFile: %[5]s}}
 recording: {directory: %[6]s/sessions}
@@ -80,16 +90,23 @@ stateFile: %[6]s/state.json
 // network namespace, so no other program has it. prefix is put before the command.
 func serve(t *testing.T, address, moreConfig string, prefix ...string) route {
 	t.Helper()
+	return startHost(t, address, moreConfig, true, prefix...)
+}
+
+// startHost is like serve, for a host that need not record.
+func startHost(t *testing.T, address, moreConfig string, record bool, prefix ...string) route {
+	t.Helper()
 	dir := t.TempDir()
 	host, _, _ := strings.Cut(address, ":")
 	cert, key, err := cluster.IssueServing(address, host)
 	check(t, err)
-	config := fmt.Appendf(nil, configFormat, cluster.Kubeconfig(), sha256.Sum256([]byte(token)), address, cert, key, dir, moreConfig)
+	config := fmt.Appendf(nil, configFormat, cluster.Kubeconfig(), sha256.Sum256([]byte(token)), address, cert, key, dir, moreConfig, record)
 	check(t, os.Mkdir(dir+"/sessions", 0o700))
 	check(t, os.WriteFile(dir+"/config.yaml", config, 0o600))
 	r := route{name: "serve", server: "https://" + address, config: "--config=" + dir + "/config.yaml"}
 	r.flags = []string{"--server=" + r.server, "--certificate-authority=" + cluster.CAFile(), "--token=" + token}
 	p := start(t, append(prefix, *binary, "serve", r.config)...)
+	r.kuberelay = p.cmd.Process
 	eventually(t, "the host reaches the cluster", func() bool {
 		select {
 		case <-p.Done():

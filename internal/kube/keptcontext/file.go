@@ -1,0 +1,113 @@
+package keptcontext
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// The file is stored data: every later release must open each version.
+const (
+	suffix       = ".contexts"
+	version      = 1
+	maxFileBytes = 16 << 20
+)
+
+// document is the file's content, in JSON.
+type document struct {
+	Version     int                `json:"version"`
+	Kubeconfigs map[string]*record `json:"kubeconfigs"` // by path
+}
+
+// savedContexts is the content of the files when it was first needed.
+type savedContexts struct {
+	files []string
+
+	once    sync.Once
+	records map[string]*record
+	err     error
+}
+
+func (s *savedContexts) read() (map[string]*record, error) {
+	s.once.Do(func() { s.records, s.err = readFirst(s.files) })
+	return s.records, s.err
+}
+
+// readFirst returns the records in the first of the files that exists.
+func readFirst(files []string) (map[string]*record, error) {
+	for _, path := range files {
+		content, err := readFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the file of kept contexts cannot be read: %w", err)
+		}
+		records, err := decode(content)
+		if err != nil {
+			return nil, fmt.Errorf("the file of kept contexts %s %w", path, err)
+		}
+		return records, nil
+	}
+	return nil, nil
+}
+
+func readFile(path string) ([]byte, error) {
+	if err := checkWriters(path); err != nil {
+		return nil, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, maxFileBytes)) // a longer file is no valid JSON then
+}
+
+// checkWriters refuses a pipe, and a file in which another user could have chosen a cluster. A command that runs as
+// root also accepts a file of the daemon's user, who owns the directory.
+func checkWriters(path string) error {
+	refusal := fileperm.Public(path)
+	if refusal == nil || os.Geteuid() != 0 {
+		return refusal
+	}
+	info, err := os.Stat(path)
+	owner, _, known := fileperm.Owner(filepath.Dir(path))
+	if err == nil && known && info.Mode().IsRegular() && fileperm.ControlledBy(path, owner) == nil {
+		return nil
+	}
+	return refusal
+}
+
+var errDamaged = errors.New("is damaged")
+
+// decode returns errors that continue a sentence about the file, and quote nothing of it.
+func decode(content []byte) (map[string]*record, error) {
+	var d document
+	err := json.Unmarshal(textfile.Clean(content), &d)
+	if d.Version > version {
+		return nil, fmt.Errorf("has format version %d, and this kuberelay reads up to version %d", d.Version, version)
+	}
+	if err != nil || d.Version < 1 || d.Kubeconfigs == nil {
+		return nil, errDamaged
+	}
+	for path, r := range d.Kubeconfigs {
+		if !filepath.IsAbs(path) || r == nil || r.Context == "" {
+			return nil, errDamaged
+		}
+	}
+	return d.Kubeconfigs, nil
+}
+
+func encode(records map[string]*record) []byte {
+	content, _ := json.MarshalIndent(document{version, records}, "", "  ") // strings always encode
+	return append(content, '\n')
+}

@@ -27,6 +27,15 @@ type ConfigStatus struct {
 	NeedRestart []string `json:"needRestart,omitempty"`
 	// Unsafe are the first 20 settings for which kuberelay check fails, although the file is in effect.
 	Unsafe []string `json:"unsafe,omitempty"`
+	// KeptContexts are the kubeconfigs whose current context is not the one in use.
+	KeptContexts []KeptContext `json:"keptContexts,omitempty"`
+}
+
+// KeptContext is a kubeconfig that the configuration names without a context, and whose current context has changed.
+type KeptContext struct {
+	Kubeconfig string `json:"kubeconfig"` // its path
+	Context    string `json:"context"`    // the one in use
+	Current    string `json:"current"`    // the file's current-context; "" if it has none
 }
 
 // ReloadStatus is the result of an attempt to reload the configuration file.

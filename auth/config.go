@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"reflect"
 	"strings"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
 
 // CredentialConfig is a credential that kuberelay uses to authenticate to a cluster. Set Name
@@ -39,6 +41,14 @@ type CredentialConfig struct {
 	Caller bool `yaml:"caller"`
 }
 
+// Equal reports whether both credentials are configured the same.
+func (c CredentialConfig) Equal(other CredentialConfig) bool {
+	if c.Kubeconfig != nil && other.Kubeconfig != nil && c.Kubeconfig.Equal(*other.Kubeconfig) {
+		c.Kubeconfig = other.Kubeconfig
+	}
+	return reflect.DeepEqual(c, other)
+}
+
 // CertificateFiles is a certificate and its private key, in PEM format. The files are reloaded
 // when they change.
 type CertificateFiles struct {
@@ -66,8 +76,12 @@ type ExecConfig struct {
 type KubeconfigRef struct {
 	// Path is the path to the kubeconfig file.
 	Path string `yaml:"path"`
-	// Context is the context's name. Default: the file's current-context.
+	// Context is the context's name. Set it if the file has several clusters or users. Default: the
+	// context that was current when kuberelay serve first used the file.
 	Context string `yaml:"context"`
+	// Kept provides that default, and is set when a configuration file is loaded. Without it, the default is
+	// the file's current-context.
+	Kept *keptcontext.Entry `yaml:"-" json:"-"`
 }
 
 // ServiceAccountToken requests tokens for a service account. The requesting credential needs
@@ -159,6 +173,11 @@ type AllowedImpersonation struct {
 	// Anyone allows every user and group, and leaves the decision to the cluster. Only kuberelay
 	// run sets it.
 	Anyone bool `yaml:"-" json:"-"`
+}
+
+// Equal reports whether both references are configured the same. Kept differs with each load of the configuration.
+func (c *KubeconfigRef) Equal(other KubeconfigRef) bool {
+	return c.Path == other.Path && c.Context == other.Context
 }
 
 // Load reads the file again and returns client-go's configuration for the context, as

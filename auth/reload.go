@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -179,6 +180,9 @@ func (k *keeper) readToken(path string) (*source.Credential, error) {
 func reloadProblem(err error) string {
 	if untrusted := (*fileperm.Error)(nil); errors.As(err, &untrusted) {
 		return untrusted.Error()
+	}
+	if doubt, ok := errors.AsType[*keptcontext.DoubtError](err); ok {
+		return doubt.Error()
 	}
 	if path := (*fs.PathError)(nil); errors.As(err, &path) {
 		return path.Error()

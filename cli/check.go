@@ -128,7 +128,7 @@ func check(s streams, file string, fileOnly bool) error {
 	warnings := cfg.Warnings(time.Now())
 	if !fileOnly {
 		warnings = slices.Concat(lostStateWarnings(cfg, file), recordWarnings(file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
-			cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg), serviceunit.Warnings(cfg, file))
+			cfg.KeptContexts.Warnings(), cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg), serviceunit.Warnings(cfg, file))
 	}
 	printWarnings(s, warnings)
 	if err := reportUnsafe(s, file, cfg); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/webhook"
 	"github.com/kuberelay/kuberelay/proxy/filter"
@@ -57,6 +58,10 @@ type Configuration struct {
 	// have meant, such as a match that admits strangers. They fail kuberelay check, but not [Load] or [Parse]:
 	// a daemon reports them, and refuses only the matches and grants that depend on them.
 	UnsafeSettings []error `yaml:"-" json:"-"`
+
+	// KeptContexts has the contexts of the kubeconfigs that the file names without one. It is nil unless the
+	// configuration was read from a file.
+	KeptContexts *keptcontext.Set `yaml:"-" json:"-"`
 
 	// FileHash is the SHA-256, in hex, of the bytes that [Load] or [LoadLenient] has parsed.
 	FileHash string `yaml:"-" json:"-"`

@@ -101,6 +101,7 @@ func (l *Listener) SetDefaults() {
 // not in the file.
 func (c *Configuration) complete() {
 	c.Host.complete(&c.Gossip)
+	c.keepContexts()
 	for i := range c.Clusters {
 		if ref := c.Clusters[i].Kubeconfig; ref.Path != "" {
 			c.Clusters[i].Connection = KubeconfigConnection(ref)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
 
 // KubeconfigConnection returns the connection of a context of one kubeconfig
@@ -20,9 +22,31 @@ func KubeconfigConnection(ref auth.KubeconfigRef) Connection {
 	}
 }
 
+// keepContexts makes each reader of a kubeconfig without a context use the one that the daemon has kept.
+func (c *Configuration) keepContexts() {
+	beside := []string{c.StateFile}
+	if c.StateFile == "" { // a command does not know systemd's directory, but it knows the socket
+		beside = []string{decision.SystemdStateFile(), c.Admin.ControlSocket}
+	}
+	c.KeptContexts = keptcontext.NewSet(beside...)
+	keep := func(entry string, ref *auth.KubeconfigRef) {
+		if ref != nil && ref.Path != "" && ref.Context == "" {
+			ref.Kept = c.KeptContexts.Add(entry, ref.Path)
+		}
+	}
+	for i := range c.Clusters {
+		keep("cluster "+c.Clusters[i].Name, &c.Clusters[i].Kubeconfig)
+	}
+	for i := range c.Credentials {
+		keep("credential "+c.Credentials[i].Name, c.Credentials[i].Kubeconfig)
+	}
+}
+
 // Equal reports whether both clusters are configured the same. Connections are
 // not compared: they follow from the kubeconfigs.
 func (c Cluster) Equal(other Cluster) bool {
+	c.Kubeconfig.Kept = nil
+	other.Kubeconfig.Kept = nil
 	c.Connection = Connection{}
 	other.Connection = Connection{}
 	return reflect.DeepEqual(c, other)

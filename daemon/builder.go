@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"reflect"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
@@ -32,6 +31,9 @@ type builder struct {
 // generate builds the generation of a configuration, and keeps the parts of the old one that have
 // not changed. It starts nothing, and leaves the old generation as it was.
 func (r *reloader) generate(cfg *config.Configuration, old *generation, undo *cleanups) (*generation, error) {
+	if old != nil {
+		cfg.KeptContexts.Continue(old.config.KeptContexts)
+	}
 	next := &generation{
 		config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg),
 		issuerCAs: readIssuerCAs(cfg, old), credentials: make(map[string]*credential), shared: credscope.Shared(cfg),
@@ -105,7 +107,7 @@ func (b *builder) keep(kept *cluster.Cluster, c config.Cluster) error {
 func (b *builder) addCredentials() error {
 	for _, c := range b.next.config.Credentials {
 		kept := b.old.credential(c.Name)
-		if kept != nil && reflect.DeepEqual(kept.config, c) && b.sameSource(c) {
+		if kept != nil && kept.config.Equal(c) && b.sameSource(c) {
 			b.next.credentials[c.Name] = kept
 			continue
 		}

@@ -82,6 +82,7 @@ type Daemon struct {
 	host      *host
 	reloader  *reloader
 	files     *files
+	contexts  *keptContexts
 	status    *statusReporter
 	operators operators
 	stop      sync.Once
@@ -139,6 +140,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	if err := d.host.start(ctx, &d.clients.counts); err != nil {
 		return err
 	}
+	d.contexts.start()
 	g.start(d.life.ctx)
 	d.decisions.start()
 	d.clients.start(d.decisions.enforcer.RenewUsers)

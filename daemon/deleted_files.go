@@ -22,13 +22,14 @@ type files struct {
 	decisions *decisions
 	relay     *relay.Relay
 	operators *operators
+	contexts  *keptContexts
 
 	keeper    filestate.Keeper
 	nextStart nextstart.Checker
 }
 
-func newFiles(b *base, d *decisions, r *relay.Relay, o *operators) *files {
-	f := &files{base: b, decisions: d, relay: r, operators: o}
+func newFiles(b *base, d *decisions, r *relay.Relay, o *operators, c *keptContexts) *files {
+	f := &files{base: b, decisions: d, relay: r, operators: o, contexts: c}
 	f.keeper.Log = b.log
 	f.keeper.Event = func(text string) { b.event(admin.EventFile, text) }
 	return f
@@ -94,7 +95,7 @@ func (f *files) inUse(ctx context.Context) (all []filestate.Kept) {
 	for _, l := range g.listeners {
 		all = append(all, l.Files(ctx)...)
 	}
-	return slices.Concat(all, f.relay.Files(), f.nextStart.Check(g.config, f.options.ConfigFile))
+	return slices.Concat(all, f.contexts.files(), f.relay.Files(), f.nextStart.Check(g.config, f.options.ConfigFile))
 }
 
 // all returns the status of each file. Like failing and brokenSockets, it never blocks.

@@ -30,6 +30,7 @@ type reloader struct {
 	factories
 	host     *host
 	enforcer *enforce.Enforcer
+	contexts *keptContexts
 
 	mu      *lock.Mutex // held while the generation is replaced, or its certificates are read again
 	stopped bool        // guarded by mu: no more reloads may begin
@@ -196,6 +197,7 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 		_ = r.setLogLevel(cfg.Log.Level) // validated with the configuration
 	}
 	r.retire(old, next)
+	r.contexts.saveNow()
 	r.clients.key.SaveAs(r.options.signingKeyFile(cfg), r.log)
 	changed := slices.Concat(next.changed, next.files.Since(old.files), plan.Changes, plan.Effects)
 	if len(changed) > 0 {

@@ -126,6 +126,7 @@ func (r *statusReporter) report() admin.Status {
 		s.Config = r.reloads().status(r.options.ConfigFile, g.hash)
 		s.Config.NeedRestart = g.waiting
 		s.Config.Unsafe = unsafeSettings(g.config)
+		s.Config.KeptContexts = keptContextStatus(g.config.KeptContexts)
 		s.Config.ChangedAt = g.changedAt
 		if h := g.config.Host; h != nil {
 			s.Config.HostFile = h.Path

@@ -36,13 +36,15 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 			passed: passthrough.NewMetrics(d.metrics.Registry()),
 		},
 	})
+	d.contexts = &keptContexts{base: d.base}
+	d.reloader.contexts = d.contexts
 	first, err := d.reloader.generate(cfg, nil, undo)
 	if err != nil {
 		return err
 	}
 	d.reloader.adopt(first)
 	enforcer.Peers = d.host.peers // only now, because exchanging decisions needs a generation
-	d.files = newFiles(d.base, d.decisions, d.host.relay, &d.operators)
+	d.files = newFiles(d.base, d.decisions, d.host.relay, &d.operators, d.contexts)
 	d.status = &statusReporter{
 		base: d.base, faults: d.faults, clients: d.clients, decisions: d.decisions, host: d.host,
 		files: d.files, operators: &d.operators, reloads: d.reloader.state.Load, clientsByCluster: d.clientsByCluster,

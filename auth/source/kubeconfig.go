@@ -15,6 +15,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -28,7 +29,8 @@ var errProxyURL = errors.New("the cluster's proxy-url is not valid: want an http
 // Kubeconfig is a context of a kubeconfig file.
 type Kubeconfig struct {
 	Path    string
-	Context string // "": the file's current-context
+	Context string             // "": the context that Kept chooses
+	Kept    *keptcontext.Entry // nil: the file's current-context
 }
 
 // Load reads the file again and returns client-go's configuration for the context. It uses only the
@@ -79,6 +81,20 @@ func (k *kubeconfigContext) String() string {
 	return fmt.Sprintf("kubeconfig %s, context %q", k.path, k.name)
 }
 
+// Read returns the whole file, with the context to use as its CurrentContext. It does not check that the context
+// exists, or who may read the file.
+func (c Kubeconfig) Read() (*clientcmdapi.Config, error) {
+	if c.Context == "" {
+		return c.Kept.Read(c.Path)
+	}
+	k, err := keptcontext.Load(c.Path)
+	if err != nil {
+		return nil, err
+	}
+	k.CurrentContext = c.Context
+	return k, nil
+}
+
 // open reads the file and finds the context. It fails if the context names a user that does not
 // exist, because client-go would then send anonymous requests.
 func (c Kubeconfig) open() (*kubeconfigContext, error) {
@@ -91,16 +107,13 @@ func (c Kubeconfig) open() (*kubeconfigContext, error) {
 	if err := fileperm.Secret(c.Path); err != nil {
 		return nil, err
 	}
-	// LoadingRules resolve the paths in a kubeconfig against its directory.
-	k := &kubeconfigContext{path: c.Path, name: c.Context, rules: &clientcmd.ClientConfigLoadingRules{ExplicitPath: c.Path}}
+	k := &kubeconfigContext{path: c.Path, rules: &clientcmd.ClientConfigLoadingRules{ExplicitPath: c.Path}}
 	var err error
-	k.file, err = k.rules.Load()
-	if err != nil { // not wrapped, because it may quote the file
-		return nil, fmt.Errorf("%s is not a valid kubeconfig: check it with kubectl config view --kubeconfig=%[1]s", c.Path)
+	k.file, err = c.Read()
+	if err != nil {
+		return nil, err
 	}
-	if k.name == "" {
-		k.name = k.file.CurrentContext
-	}
+	k.name = k.file.CurrentContext
 	if k.name == "" {
 		return nil, fmt.Errorf("kubeconfig %s has no current-context: specify the context to use", c.Path)
 	}

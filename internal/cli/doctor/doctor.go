@@ -153,6 +153,7 @@ func (d *doctor) host(ctx context.Context, cfg *config.Configuration) (all, ofPr
 	all = slices.Concat(d.expiries(cfg), d.userCertificates(ctx, cfg), d.localKubeconfig(ctx, cfg), d.files(cfg),
 		d.listeners(ctx, cfg, running))
 	if !running {
+		all = append(all, d.keptContexts(cfg)...)
 		all = append(all, d.gossip(ctx, cfg.Gossip.BindAddress, cfg.Gossip.Peers)...)
 		all = append(all, d.relayPort(ctx, cfg.Gossip.Relay.BindAddress)...)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -34,6 +35,18 @@ func (d *doctor) files(cfg *config.Configuration) []Finding {
 		} else {
 			writable(f, "state", path, "operators' decisions would be lost when the process ends")
 		}
+	}
+	return f.list
+}
+
+// keptContexts reports what the status of a running process would say of the kubeconfigs' contexts.
+func (d *doctor) keptContexts(cfg *config.Configuration) []Finding {
+	f := &findings{of: "configuration " + d.options.File}
+	if err := cfg.KeptContexts.Damage(); err != nil {
+		f.warn("configuration", "restore it, or set kubeconfig.context wherever a kubeconfig has several clusters or users", "%v", err)
+	}
+	for _, difference := range cfg.KeptContexts.Differences() {
+		f.warn("configuration", keptcontext.Remedy, "%s", difference)
 	}
 	return f.list
 }

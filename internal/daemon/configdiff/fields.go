@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 )
 
@@ -19,11 +20,27 @@ type differingField struct {
 func differingFields(before, after reflect.Value) (fields []differingField) {
 	for i := range before.NumField() {
 		name, _, _ := strings.Cut(before.Type().Field(i).Tag.Get("yaml"), ",")
-		if name != "" && name != "-" && !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {
+		if name != "" && name != "-" && !equal(before.Field(i).Interface(), after.Field(i).Interface()) {
 			fields = append(fields, differingField{name, before.Field(i), after.Field(i)})
 		}
 	}
 	return fields
+}
+
+// equal compares two values of a field. It does not look into the kept contexts, which are no setting, and which
+// other goroutines change.
+func equal(before, after any) bool {
+	switch before := before.(type) {
+	case []config.Cluster:
+		return slices.EqualFunc(before, after.([]config.Cluster), config.Cluster.Equal)
+	case []auth.CredentialConfig:
+		return slices.EqualFunc(before, after.([]auth.CredentialConfig), auth.CredentialConfig.Equal)
+	case auth.KubeconfigRef:
+		return before.Equal(after.(auth.KubeconfigRef))
+	case *auth.KubeconfigRef:
+		return auth.CredentialConfig{Kubeconfig: before}.Equal(auth.CredentialConfig{Kubeconfig: after.(*auth.KubeconfigRef)})
+	}
+	return reflect.DeepEqual(before, after)
 }
 
 // changedFields returns the YAML names of the fields that differ between two configuration structs.

@@ -3,7 +3,6 @@ package credscope
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/auth"
@@ -37,7 +36,7 @@ func TooMany(unusable int, cfg *config.Configuration) bool {
 // may be the mistake. Refusing the reload would help no client that needs any other unusable file.
 func CheckReload(running, next *config.Configuration) error {
 	ofCredentials := refuse(next, "a new or changed credential has to be usable", func(c auth.CredentialConfig) bool {
-		return !slices.ContainsFunc(running.Credentials, func(old auth.CredentialConfig) bool { return reflect.DeepEqual(old, c) })
+		return !slices.ContainsFunc(running.Credentials, c.Equal)
 	})
 	return errors.Join(refuseChangedParts(running, next), ofCredentials)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -50,6 +51,9 @@ func (r *report) process(s admin.Status) {
 	}
 	for _, setting := range s.Config.Unsafe {
 		r.fail(Error, "configuration", "correct it, then run kuberelay check and kuberelay reload", "a setting is unsafe: %s", setting)
+	}
+	for _, kept := range s.Config.KeptContexts {
+		r.add(Warning, "configuration", keptcontext.Remedy, "%s", keptcontext.Difference(kept))
 	}
 	if fields := s.Config.NeedRestart; len(fields) > 0 {
 		r.add(Warning, "in-force", "to apply them, "+Restart,

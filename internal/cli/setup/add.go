@@ -72,6 +72,9 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err != nil {
 		return r, err
 	}
+	if err := b.checkContexts(cfg); err != nil {
+		return r, err
+	}
 	b.addServers(o.Config, cfg)
 	r.Warnings = append(b.warnings(), b.addRecord()...)
 	if _, known := o.Known[r.Host.Node()]; o.Replace && !known && !o.isMember(cfg.Host, r.Host) {

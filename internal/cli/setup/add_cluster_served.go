@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
@@ -37,9 +38,12 @@ func (c *cluster) checkNotServed(ctx context.Context, cfg *config.Configuration)
 // isSameAs reports whether served is the cluster c, whose UID is uid. That is so if they share a server
 // URL, if c issued the served cluster's token, or if their UIDs are equal.
 func (c *cluster) isSameAs(ctx context.Context, uid string, served *config.Cluster) bool {
+	file, err := source.Kubeconfig(served.Kubeconfig).Read()
+	if err != nil {
+		return false // kuberelay check reports that
+	}
 	rules := &clientcmd.ClientConfigLoadingRules{ExplicitPath: served.Kubeconfig.Path}
-	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
-		&clientcmd.ConfigOverrides{CurrentContext: served.Kubeconfig.Context})
+	kubeconfig := clientcmd.NewNonInteractiveClientConfig(*file, file.CurrentContext, &clientcmd.ConfigOverrides{}, rules)
 	settings, err := kubeconfig.ClientConfig()
 	if err != nil {
 		return false // kuberelay check reports that
@@ -60,7 +64,7 @@ func (c *cluster) isSameAs(ctx context.Context, uid string, served *config.Clust
 	if uid == "" || settings.ExecProvider != nil { // do not run the daemon's exec plugin as root
 		return false
 	}
-	other, err := connect(&Options{Admin: kubeconfig, Context: served.Kubeconfig.Context})
+	other, err := connect(&Options{Admin: kubeconfig, Context: file.CurrentContext})
 	if err != nil {
 		return false
 	}

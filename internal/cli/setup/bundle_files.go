@@ -139,6 +139,9 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 			}
 			content = pemcert.Extract(content)
 		}
+		if content, err = withKeptContext(cfg, path, content); err != nil {
+			return err
+		}
 		b.Files = append(b.Files, bundleFile{Name: name, Secret: private(path), Content: content})
 	}
 	return nil

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -29,7 +30,8 @@ func (b *bundle) addServers(configPath string, cfg *config.Configuration) {
 	})
 }
 
-// installState creates the files of a new host's state directory. It keeps those of an earlier installation.
+// installState creates the files of a new host's state directory. It keeps those of an earlier installation,
+// except for its kept contexts.
 func (d *disk) installState(b *bundle, cfg *config.Configuration) {
 	dir := directoryOf(cfg.StateFile)
 	if dir == "" || !fileExists(dir) {
@@ -37,6 +39,9 @@ func (d *disk) installState(b *bundle, cfg *config.Configuration) {
 	}
 	if !fileExists(cfg.StateFile) { // once the host has the CA key, a missing state file means that state was lost
 		d.file(cfg.StateFile, []byte(decision.EmptyState), 0o644, true)
+	}
+	if earlier := cfg.KeptContexts.File(); earlier != "" {
+		_ = os.Remove(earlier) // an earlier installation's contexts would take precedence over the bundle's
 	}
 	for _, files := range b.Servers {
 		names := slices.Sorted(maps.Keys(files))

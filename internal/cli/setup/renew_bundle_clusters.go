@@ -73,7 +73,11 @@ func (r *renewal) mergeKubeconfig(c *config.Cluster, ours, theirs *api.Config) e
 		server = r.trust(c, server, trustedCAs(given))
 	}
 	users := maps.Clone(ours.AuthInfos)
-	if healthCredential(c) != nil && ours.CurrentContext == theirs.CurrentContext {
+	inUse := ours.CurrentContext
+	if difference, _ := r.cfg.KeptContexts.Compare(c.Kubeconfig.Path); difference != nil {
+		inUse = difference.Context
+	}
+	if healthCredential(c) != nil && inUse == theirs.CurrentContext {
 		copyCredentials(ours, theirs)
 	}
 	if !reflect.DeepEqual(ours.AuthInfos, users) {

@@ -3,23 +3,28 @@ package setup
 import (
 	"cmp"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
 
 // serverOf returns the server in the kubeconfig of a configuration's cluster.
 func serverOf(c *config.Cluster) (*api.Cluster, error) {
-	k, err := (&clientcmd.ClientConfigLoadingRules{ExplicitPath: c.Kubeconfig.Path}).Load()
-	if err == nil { // an error may quote the file
-		chosen := k.Contexts[cmp.Or(c.Kubeconfig.Context, k.CurrentContext)]
+	k, err := source.Kubeconfig(c.Kubeconfig).Read()
+	if errors.As(err, new(*keptcontext.DoubtError)) {
+		return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
+	}
+	if err == nil {
+		chosen := k.Contexts[k.CurrentContext]
 		if chosen != nil && k.Clusters[chosen.Cluster] != nil {
 			return k.Clusters[chosen.Cluster], nil
 		}

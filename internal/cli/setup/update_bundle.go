@@ -97,7 +97,7 @@ func (s Sender) Bundle(ctx context.Context, name string, peers []config.HostPeer
 			return err
 		}
 		b.Force = force
-		warnings = slices.Concat(b.unsentWarnings(f.cfg), b.contentWarnings(), b.addRecord(), b.addHistory(f.cfg))
+		warnings = slices.Concat(b.unsentWarnings(f.cfg), contextWarnings(f.cfg), b.contentWarnings(), b.addRecord(), b.addHistory(f.cfg))
 		encoded, err = b.encode()
 		return err
 	})

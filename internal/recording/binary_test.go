@@ -138,6 +138,14 @@ func TestTheRowsOfADumpStayOutAndLaterTextIsRecorded(t *testing.T) {
 	}
 }
 
+func TestOneLongRowLetsNoOtherRowsIn(t *testing.T) {
+	long := strings.Repeat("x", sniffSize+1000) + "\n"
+	header, rows, _ := strings.Cut(dumped(2000), "\x00")
+	if got := recordedText(t, stdout, header+"\x00"+long+"\x00"+rows, 32000); len(got) > len(long)+maxShortText {
+		t.Errorf("%d bytes are recorded", len(got))
+	}
+}
+
 func TestTheLimitOfTextInABinaryStreamIsMarked(t *testing.T) {
 	var c cast
 	var e events

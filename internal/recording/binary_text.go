@@ -176,10 +176,7 @@ func (t *textFinder) endLine() {
 		t.trimBinary()
 		t.state = inShortText
 	}
-	if t.run >= sniffSize {
-		t.state = inText
-	}
-	if t.state == inShortText {
+	if t.state == inShortText && t.run < sniffSize {
 		t.short += len(t.held)
 		if t.short > maxShortText {
 			return // the run may still grow, or end the stream

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -209,8 +210,10 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	if err != nil {
 		return exit, err
 	}
-	if len(o.limits) == 0 {
+	// The kubeconfig of a run inside a restricted one leads around that one too.
+	limits := cmp.Or(strings.Join(o.limits, " "), os.Getenv(runfiles.RestrictedVariable))
+	if limits == "" {
 		return subprocess.Foreground(command, signals)
 	}
-	return o.runRestricted(command, signals, files)
+	return runRestricted(command, signals, files, limits)
 }

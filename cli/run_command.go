@@ -75,11 +75,12 @@ func (o *runOptions) prepare(
 }
 
 // runRestricted runs the command for as long as its kubeconfig leads only to the listener.
-func (o *runOptions) runRestricted(command *exec.Cmd, signals <-chan os.Signal, files *runfiles.Directory) (subprocess.Exit, error) {
+func runRestricted(command *exec.Cmd, signals <-chan os.Signal, files *runfiles.Directory, limits string) (subprocess.Exit, error) {
+	command.Env = append(command.Env, runfiles.RestrictedVariable+"="+limits)
 	return subprocess.ForegroundWatched(command, signals, files.Marker(), func(ctx context.Context) error {
 		if err := files.WatchKubeconfig(ctx); err != nil {
 			return fmt.Errorf("%w, which bypasses %s: its processes are stopped, but their last requests may have been unrestricted; "+
-				"change your kubeconfig before kuberelay run, not inside it", err, message.OneLine(strings.Join(o.limits, " ")))
+				"change your kubeconfig before kuberelay run, not inside it", err, message.OneLine(limits))
 		}
 		return nil
 	})

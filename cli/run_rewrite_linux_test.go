@@ -17,6 +17,7 @@ func TestRunStopsARestrictedCommandThatRewritesItsKubeconfig(t *testing.T) {
 	for flag, script := range map[string]string{
 		"--read-only":            `trap 'echo cleanup' EXIT TERM; ` + rewriteKubeconfig + `cat; echo next`,
 		"--only-namespaces=shop": `sleep 600 & ` + rewriteKubeconfig + `exit 0`,
+		"--only-namespaces=a":    `"/proc/$PPID/exe" run -- sh -c '"/proc/$PPID/exe" run -- sh -c "$0"' "$(cat <<'E'` + "\n" + rewriteKubeconfig + "\nE\n)\"",
 		"--as=bob":               rewriteKubeconfig + `exit 7`,
 	} {
 		r := startRun(t, s, script, flag)

@@ -11,6 +11,9 @@ import (
 // Variable is the variable by which a prompt can show the context and the limits.
 const Variable = "KUBERELAY_RUN"
 
+// RestrictedVariable has the narrowing flags of the innermost run that has any. A further run inherits it.
+const RestrictedVariable = "KUBERELAY_RUN_RESTRICTIONS"
+
 // serverOverrides are the variables that name a server or a kubeconfig, and take precedence over
 // KUBECONFIG in some client.
 var serverOverrides = []string{

@@ -22,6 +22,7 @@ type tree struct {
 	marker  string
 
 	terminal *os.File
+	screen   *os.File
 	modes    *term.State // the terminal's, before the command; nil if the command does not have it to itself
 }
 
@@ -36,7 +37,7 @@ func startTree(cmd *exec.Cmd, marker string) (*tree, error) {
 	in, _ := cmd.Stdin.(*os.File)
 	out, _ := cmd.Stdout.(*os.File)
 	if in != nil && out != nil && term.IsTerminal(int(out.Fd())) && !inBackground(in) {
-		t.terminal = in
+		t.terminal, t.screen = in, out
 		t.modes, _ = term.GetState(int(in.Fd())) // nil if the input is no terminal
 	}
 	err := cmd.Start()
@@ -87,18 +88,30 @@ func (t *tree) suspend() (members []int, err error) {
 	return members, nil
 }
 
-// appendDescendants appends the marked processes, and all descendants of these and of the members.
+// inOurSession is false for a daemon such as tmux's server, which may work for other terminals by now.
+func inOurSession(pid int) bool {
+	ours, _ := unix.Getsid(0) // this process exists
+	theirs, err := unix.Getsid(pid)
+	return err == nil && theirs == ours
+}
+
+// appendDescendants appends the marked processes of this session, and all descendants of these and of the members.
 func appendDescendants(members []int, all []process) []int {
 	for known := -1; known < len(members); {
 		known = len(members)
 		for _, p := range all {
-			if (p.marked || slices.Contains(members, p.parent)) && !slices.Contains(members, p.pid) {
+			if (p.marked && inOurSession(p.pid) || slices.Contains(members, p.parent)) && !slices.Contains(members, p.pid) {
 				members = append(members, p.pid)
 			}
 		}
 	}
 	return members
 }
+
+// leaveFullScreen returns to the normal screen without moving the cursor, ends mouse reports, and shows the cursor.
+//
+// Source: https://invisible-island.net/xterm/ctlseqs/ctlseqs.html, DECRST and DECSET.
+const leaveFullScreen = "\x1b[?1047;1000;1002;1003;1006l\x1b[?25h"
 
 // restoreTerminal does what a killed shell or full-screen program could not. It leaves the terminal alone while the
 // group of another job has it.
@@ -119,6 +132,8 @@ func (t *tree) restoreTerminal(killed []int) {
 		_ = child.Run() // the next check shows whether it has worked
 	}
 	if !inBackground(t.terminal) {
-		_ = term.Restore(fd, t.modes) // it fails only if the terminal is gone
+		// These fail only if the terminal is gone.
+		_ = term.Restore(fd, t.modes)
+		_, _ = t.screen.WriteString(leaveFullScreen)
 	}
 }

@@ -16,7 +16,7 @@ var watchGuard = guard.At("watch of a command")
 // that error is returned with the exit code 1. They get no signal that they could handle, so no cleanup of theirs runs.
 //
 // marker is a NAME=VALUE entry of the command's environment that no other process has. It identifies the descendants
-// whose parents have ended.
+// whose parents have ended. On Unix, those that have also started a session of their own keep running.
 func ForegroundWatched(cmd *exec.Cmd, signals <-chan os.Signal, marker string, watch func(context.Context) error) (Exit, error) {
 	tree, err := startTree(cmd, marker)
 	if err != nil {

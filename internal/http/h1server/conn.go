@@ -84,6 +84,7 @@ func (c *serverConn) open() bool {
 		c.close()
 		return false
 	}
+	c.in.secure = c.tls != nil
 	c.in.poll(&c.server.hangups)
 	c.in.setDeadline(time.Now().Add(c.server.HeadTimeout))
 	return true
@@ -152,7 +153,7 @@ func (c *serverConn) endRequest() (more bool) {
 		c.in.idleFor(c.server.IdleTimeout)
 		c.state.Store(idle)
 		return true
-	case w.body.pending() || c.rd.Buffered() > 0 || c.socketReadable():
+	case w.body.pending() || c.rd.Buffered() > 0 || c.in.sentMore() || c.socketReadable():
 		c.linger()
 	default:
 		c.close()

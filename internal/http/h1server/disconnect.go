@@ -25,12 +25,10 @@ var past = time.Unix(1, 0)
 // possible, else by reading one byte ahead.
 //
 // The poller needs Linux. Elsewhere, the read ahead takes a goroutine, so an idle watch takes more memory.
-//
-// The poller watches the socket, and so does not see TLS's close_notify. If a client sends only that, a watch
-// without events continues until the client closes its socket. Python's asyncio first waits up to 30 s for the
-// server's close_notify.
+// The poller alone does not see TLS's close_notify: see close_notify.go.
 type inbound struct {
 	conn   net.Conn
+	secure bool                    // conn has TLS
 	cancel context.CancelCauseFunc // called when the client has left
 
 	// These belong to the goroutine that reads conn.
@@ -41,9 +39,15 @@ type inbound struct {
 	watching bool
 	hungUp   bool          // the poller has reported a hang-up
 	deadline time.Time     // the read deadline of conn
-	forget   func()        // removes conn from the poller; nil: conn is not polled
-	timer    *time.Timer   // calls readAhead
-	reading  chan struct{} // closed when readAhead is over; nil: it has not begun
+	polled   *hangup.Watch // nil: conn is not polled
+	timer    *time.Timer   // calls checkWaiting if conn is polled, else readAhead
+	reading  chan struct{} // closed when readAhead is over; nil: it is not running
+
+	// These are guarded by mu too, and used only if conn has TLS and is polled.
+	checkDue bool // the timer is running
+	newer    bool // another request has begun since the timer was set
+	waiting  bool // the request has lasted for waitCheckInterval
+	hadInput bool // the poller has reported input during the latest request
 }
 
 // Read must not be called between watchDisconnect and stopWatching.
@@ -83,18 +87,21 @@ func (in *inbound) arm(t time.Time) {
 
 // poll registers the connection with the poller, if the poller supports it.
 func (in *inbound) poll(p *hangup.Poller) {
-	forget := p.Watch(rawio.Unwrap(in.conn), in.hangUp)
+	polled := p.Watch(rawio.Unwrap(in.conn), in.hangUp)
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.forget = forget
+	in.polled = polled
 }
 
 func (in *inbound) stopPolling() {
 	in.mu.Lock()
-	forget := in.forget
+	polled := in.polled
+	if in.checkDue {
+		in.timer.Stop()
+	}
 	in.mu.Unlock()
-	if forget != nil {
-		forget()
+	if polled != nil {
+		polled.Forget()
 	}
 }
 
@@ -116,37 +123,67 @@ func (in *inbound) watchDisconnect() {
 	in.mu.Lock()
 	in.watching = true
 	hungUp := in.hungUp
-	if in.forget == nil { // the poller does not watch this connection
-		if in.timer == nil {
-			in.timer = readAheadGuard.After(readAheadAfter, in.readAhead)
-		} else {
-			in.timer.Reset(readAheadAfter)
-		}
+	switch {
+	case in.polled == nil:
+		in.setTimer(readAheadAfter, (*inbound).readAhead)
+	case in.checkDue: // short requests share one timer operation
+		in.newer = true
+	case in.secure:
+		in.scheduleCheck()
 	}
+	in.hadInput = false
 	in.mu.Unlock()
 	if hungUp {
 		in.cancel(nil)
 	}
 }
 
+// setTimer calls f after d. A connection always passes the same f. The caller holds mu.
+func (in *inbound) setTimer(d time.Duration, f func(*inbound)) {
+	if in.timer == nil {
+		in.timer = readAheadGuard.After(d, func() { f(in) })
+	} else {
+		in.timer.Reset(d)
+	}
+}
+
+// readAhead reads one byte, and cancels the request if the connection has ended instead. If the connection is
+// polled and has nothing to read, the poller waits for input in place of this goroutine.
 func (in *inbound) readAhead() {
 	done := make(chan struct{})
 	defer close(done)
-	in.mu.Lock()
-	due := in.watching && in.reading == nil && !in.hasAhead
-	if due {
-		in.reading = done
-		in.arm(time.Time{})
-	}
-	in.mu.Unlock()
-	if !due {
+	if !in.beginReadAhead(done) {
 		return
 	}
 	n, err := in.conn.Read(in.ahead[:])
+	timedOut := errors.Is(err, os.ErrDeadlineExceeded)
+	in.mu.Lock()
 	in.hasAhead = n > 0
-	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	in.reading = nil
+	waiting := in.waiting
+	in.mu.Unlock()
+	switch {
+	case timedOut && waiting:
+		in.polled.OnInput(in.onInput)
+	case err != nil && !timedOut:
 		in.cancel(nil)
 	}
+}
+
+// beginReadAhead reports whether a read ahead is needed. If so, stopWatching waits until done is closed.
+func (in *inbound) beginReadAhead(done chan struct{}) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if !in.watching || in.reading != nil || in.hasAhead {
+		return false
+	}
+	in.reading = done
+	if in.polled == nil {
+		in.arm(time.Time{})
+	} else {
+		in.arm(time.Now().Add(inputTimeout))
+	}
+	return true
 }
 
 // stopWatching returns when the connection can be read again. The caller must then set a new read deadline.
@@ -154,8 +191,9 @@ func (in *inbound) stopWatching() {
 	in.mu.Lock()
 	reading := in.reading
 	in.watching = false
+	in.waiting = false
 	in.reading = nil
-	if in.timer != nil {
+	if in.polled == nil && in.timer != nil {
 		in.timer.Stop()
 	}
 	if reading != nil {

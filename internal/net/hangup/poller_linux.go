@@ -25,58 +25,114 @@ type Poller struct {
 	stop    func()     // keeps the goroutine from starting again after a panic
 	closed  bool
 	last    uint64            // the latest key: descriptors are reused, keys are not
-	watched map[uint64]func() // by key
+	watched map[uint64]*Watch // by key
+}
+
+// Watch is a connection in a [Poller]. It is safe for concurrent use.
+type Watch struct {
+	poller *Poller
+	socket syscall.RawConn
+	key    uint64
+	hungUp func()
+	input  func() // guarded by the poller's mu; see [Watch.OnInput]
 }
 
 var pollGuard = guard.At("clients' hang-ups")
 
-// Watch calls f once when the peer has closed c or its sending half, or when c
-// breaks, even if there are unread bytes. f must not block. Call forget when c is
-// closed or no longer matters; a call of f that has begun may still be running then.
+// Watch calls hungUp once when the peer has closed c or its sending half, or when c
+// breaks, even if there are unread bytes. hungUp must not block.
 //
 // It returns nil if c cannot be watched: it is not a socket, the system has run out of resources, or the
 // poller is closed.
-func (p *Poller) Watch(c net.Conn, f func()) (forget func()) {
+func (p *Poller) Watch(c net.Conn, hungUp func()) *Watch {
 	socket, ok := c.(syscall.Conn)
 	if !ok {
 		return nil
 	}
-	var key uint64
+	w := &Watch{poller: p, hungUp: hungUp}
+	added := false
 	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { key = p.add(int(fd), f) }) // on error, there is no key
+		w.socket = raw
+		_ = raw.Control(func(fd uintptr) { added = p.add(int(fd), w) }) // on error, nothing was added
 	}
-	if key == 0 {
+	if !added {
 		return nil
 	}
-	return func() { p.take(key) } // the kernel forgets a socket when it is closed
+	return w
 }
 
-// add starts watching a socket, and returns its key, or 0 on failure.
-func (p *Poller) add(socket int, f func()) (key uint64) {
+// OnInput calls f once when the socket has unread bytes, unless a hang-up is reported instead. f must not block.
+// A second call replaces f.
+func (w *Watch) OnInput(f func()) { w.replaceInput(f) }
+
+// Forget is called when the connection is closed or no longer matters. A func that has begun may still be
+// running then.
+func (w *Watch) Forget() {
+	p := w.poller
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.watched, w.key) // the kernel forgets a socket when it is closed
+}
+
+// replaceInput sets the func for input, which may be nil, and returns the previous one. It also enables the
+// socket, which the kernel disables after each event.
+func (w *Watch) replaceInput(f func()) (previous func()) {
+	p := w.poller
+	// Control keeps the descriptor from being reused. It fails if the socket is closed.
+	_ = w.socket.Control(func(fd uintptr) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.closed || p.watched[w.key] == nil {
+			return
+		}
+		previous = w.input
+		w.input = f
+		_ = unix.EpollCtl(p.fd, unix.EPOLL_CTL_MOD, int(fd), w.event()) // cannot fail for a socket that was added
+	})
+	return previous
+}
+
+// event returns what the kernel has to report next. The poller's mu is held.
+func (w *Watch) event() *unix.EpollEvent {
+	event := &unix.EpollEvent{Events: unix.EPOLLRDHUP | unix.EPOLLONESHOT, Fd: int32(w.key), Pad: int32(w.key >> 32)}
+	if w.input != nil {
+		event.Events |= unix.EPOLLIN
+	}
+	return event
+}
+
+// add starts watching a socket, and reports whether it could.
+func (p *Poller) add(socket int, w *Watch) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		return 0
+		return false
 	}
 	if p.epoll == nil && !p.open() {
-		return 0
+		return false
 	}
 	p.last++
-	event := unix.EpollEvent{Events: unix.EPOLLRDHUP | unix.EPOLLONESHOT, Fd: int32(p.last), Pad: int32(p.last >> 32)}
-	if unix.EpollCtl(p.fd, unix.EPOLL_CTL_ADD, socket, &event) != nil {
-		return 0
+	w.key = p.last
+	if unix.EpollCtl(p.fd, unix.EPOLL_CTL_ADD, socket, w.event()) != nil {
+		return false
 	}
-	p.watched[p.last] = f
-	return p.last
+	p.watched[w.key] = w
+	return true
 }
 
-// take forgets a connection, and returns its func; nil if it was forgotten before.
-func (p *Poller) take(key uint64) func() {
+// take returns the func to call for an event; nil if there is none. A hang-up is a connection's last event.
+func (p *Poller) take(e unix.EpollEvent) func() {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	f := p.watched[key]
-	delete(p.watched, key)
-	return f
+	w := p.watched[uint64(uint32(e.Pad))<<32|uint64(uint32(e.Fd))]
+	p.mu.Unlock()
+	if w == nil {
+		return nil
+	}
+	if e.Events == unix.EPOLLIN {
+		return w.replaceInput(nil)
+	}
+	w.Forget()
+	return w.hungUp
 }
 
 // open starts the poller. Its descriptor is watched by the runtime's own poller, so
@@ -97,12 +153,12 @@ func (p *Poller) open() bool {
 	p.epoll = epoll
 	p.fd = fd
 	p.stop = stop
-	p.watched = make(map[uint64]func())
+	p.watched = make(map[uint64]*Watch)
 	pollGuard.GoLoopIn(ctx, &p.running, func() { _ = raw.Read(p.report) }) // until it is closed
 	return true
 }
 
-// report calls the funcs of all connections that have ended by now.
+// report calls the funcs of all connections that have an event by now.
 func (p *Poller) report(fd uintptr) (done bool) {
 	var events [64]unix.EpollEvent
 	for {
@@ -111,7 +167,7 @@ func (p *Poller) report(fd uintptr) (done bool) {
 			return false
 		}
 		for _, e := range events[:max(n, 0)] {
-			if f := p.take(uint64(uint32(e.Pad))<<32 | uint64(uint32(e.Fd))); f != nil {
+			if f := p.take(e); f != nil {
 				pollGuard.Do(f) // a panic must not lose the remaining events, which are reported only once
 			}
 		}

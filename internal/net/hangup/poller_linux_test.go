@@ -57,13 +57,35 @@ func TestNothingElseIsReported(t *testing.T) {
 	p.Watch(server, func() { t.Error("data is taken for the end") })
 	_, _ = io.WriteString(talker, "more")
 	forgotten, server := pair(t)
-	p.Watch(server, func() { t.Error("a forgotten connection is reported") })()
+	p.Watch(server, func() { t.Error("a forgotten connection is reported") }).Forget()
 	forgotten.Close()
 	last, server := pair(t)
 	reported := make(chan struct{})
 	p.Watch(server, func() { close(reported) })
 	last.Close()
 	<-reported
+}
+
+func TestInputIsReportedOnceForEachCall(t *testing.T) {
+	var p Poller
+	defer p.Close()
+	client, server := pair(t)
+	reported := make(chan string, 3)
+	w := p.Watch(server, func() { reported <- "hang-up" })
+	expect := func(want string) {
+		t.Helper()
+		if got := <-reported; got != want {
+			t.Fatalf("%s is reported, want %s", got, want)
+		}
+	}
+	w.OnInput(func() { reported <- "new input" })
+	_, _ = io.WriteString(client, "unread")
+	expect("new input")
+	w.OnInput(func() { reported <- "unread input" })
+	expect("unread input")
+	client.Close()
+	expect("hang-up")
+	w.OnInput(func() { t.Error("input is reported after the hang-up") })
 }
 
 func TestConnectionsThatCannotBeWatched(t *testing.T) {

@@ -37,6 +37,7 @@ type Log struct {
 	limited  bool      // the client asked for limitBytes
 	previous bool      // the query asks for the container's previous instance
 	begin    beginning
+	heads    heads
 
 	responded bool
 	plain     bool // the API server is sent the client's original query
@@ -79,6 +80,9 @@ func (l *Log) Query(now time.Time) (string, bool) {
 	case l.plain:
 		fixedStart := !l.tail && !l.relative
 		selectsSameLines := fixedStart || now.Sub(l.start) < relativeQueryAge
+		if !selectsSameLines && l.heads.wasEmpty { // all lines are due
+			return rewrite(l.query, []string{"tailLines", "sinceSeconds"}), !l.opaque
+		}
 		return l.query, !l.opaque && selectsSameLines
 	case !l.responded:
 		l.start = now
@@ -135,6 +139,9 @@ func (l *Log) Answer(_, contentEncoding string) bool {
 // the response has no time stamps by which that could be checked. See [Log.EndQuery].
 func (l *Log) Over(time.Time) bool { return l.opaque }
 
+// HasStamps reports whether the client has asked for time stamps.
+func (l *Log) HasStamps() bool { return l.stamps }
+
 // Full reports whether the client has as many bytes as it has asked for with limitBytes.
 func (l *Log) Full() bool { return l.limited && l.limit == 0 }
 
@@ -172,6 +179,11 @@ func (l *Log) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 
 // take processes a line, or the next piece of a line, and returns the bytes that the client gets.
 func (l *Log) take(text []byte) ([]byte, error) {
+	if l.heads.plain != nil {
+		if err := l.compareHeads(l.heads.plain, text); err != nil {
+			return nil, err
+		}
+	}
 	if l.opaque {
 		return text, nil
 	}
@@ -210,7 +222,8 @@ func (l *Log) take(text []byte) ([]byte, error) {
 // between the parts. Any other such line is an error message, or does not come from a kubelet.
 func (l *Log) unstamped(line []byte) error {
 	switch {
-	case l.lines == 0 && startsWithDate(line) && l.Plain(): // the line may have a time stamp in an unknown format
+	case l.lines == 0 && !l.heads.kubelet && startsWithDate(line) && l.Plain():
+		// The heads could not be compared, and the line may have a time stamp in an unknown format.
 		return ErrPlain
 	case l.lines > 0, !l.relative && l.since.IsZero():
 		l.opaque = true

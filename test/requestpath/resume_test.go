@@ -110,14 +110,17 @@ func interruptedLog(t *testing.T, resumed http.Handler) io.Reader {
 	t.Helper()
 	r := start(t)
 	r.Handle(podLog, firstThen(testdaemon.StaysOpen("text/plain", lineOne), resumed))
+	for _, server := range r.Servers {
+		server.HandleLogHead(podLog)
+	}
 	log := open(t, r, podLog+"?follow=true")
 	wantText(t, log, "one\n")
 	first := 0
-	if len(r.Servers[0].Requests(podLog)) == 0 {
+	if len(r.Servers[0].Requests(podLog+"?follow=*")) == 0 {
 		first = 1
 	}
 	r.Servers[first].Down()
-	r.Servers[1-first].Await(podLog, 1)
+	r.Servers[1-first].Await(podLog+"?follow=*", 1)
 	return log
 }
 

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
@@ -112,6 +113,11 @@ func (s shared) Renew() *flight.EndedError {
 	s.Cluster = caller.Grant.Cluster
 	s.flight.Move(s.Cluster, caller)
 	return nil
+}
+
+func (s shared) AllowsPod() bool {
+	get, err := policy.Parse(http.MethodGet, forward.PodPath(s.EscapedPath), "", false)
+	return err == nil && s.Caller.Grant.Policy.Decide(&get).Allowed
 }
 
 // ErrClientCAReplaced ends a request whose client certificate is no longer trusted.

@@ -89,6 +89,11 @@ func (s single) Renew() *flight.EndedError {
 	return s.revoked()
 }
 
+func (s single) AllowsPod() bool {
+	log := &s.flight.Request
+	return s.listener.Current().brokenRule(log.Method, forward.PodPath(log.Path), log.Host) == ""
+}
+
 var errNotServed = &flight.EndedError{Reason: flight.CloseReload, Message: "the listener no longer serves the request"}
 
 // servedBy reports whether a listener of a later generation would treat the request as the original

@@ -27,6 +27,7 @@ type exchange struct {
 	shared  sharedWatch
 	origin  string       // the [upstream.Options.Origin] of the upstream at which a stream began
 	stream  hosts.Stream // identifies the stream to a kuberelay host
+	heads   *logHeads    // see [Source.PrefetchHeads]; usually nil
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU (BenchmarkForward). Code that
@@ -91,8 +92,8 @@ func (x *exchange) setLease(lease *auth.Lease) {
 	x.out.headerValid = false
 }
 
-// prepare fills in the request for an attempt at an upstream.
-func (x *exchange) prepare(u *upstream.Upstream) {
+// prepareHeader builds the header that goes to an upstream, unless the previous one is still valid.
+func (x *exchange) prepareHeader(u *upstream.Upstream) {
 	out := &x.out
 	if !out.headerValid || out.scheme != u.URL.Scheme {
 		// A new map, because an abandoned attempt may still read the old one.
@@ -110,6 +111,12 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		out.request.Header = header
 		out.headerValid = true
 	}
+}
+
+// prepare fills in the request for an attempt at an upstream.
+func (x *exchange) prepare(u *upstream.Upstream) {
+	out := &x.out
+	x.prepareHeader(u)
 	x.announceAttempt(u)
 	out.base = x.serverPath(u)
 	out.request.Method = x.HTTP.Method

@@ -222,6 +222,9 @@ func (x *exchange) send(c *choice) *Failure {
 	if x.retry.rescuing {
 		defer limitRescue(cancel)()
 	}
+	if x.heads != nil {
+		x.prefetchHeads()
+	}
 	x.attempt.sent = time.Now()
 	conns := x.Sender.Connections(u)
 	switch {

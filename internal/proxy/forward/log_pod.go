@@ -7,17 +7,28 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
+// PodPath returns the path of a log's pod.
+func PodPath(logPath string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(logPath, "/"), "/log")
+}
+
 // Pod reads the pod of a log from the current attempt's API server, with the log's identity, and
-// decodes it into pod. It returns false if the server refuses that.
-func (s *Source) Pod(pod any) (bool, error) {
+// decodes it into pod. It returns false if the client may not get the pod, or if the pod is gone.
+func (s *Source) Pod(pod any, timeout time.Duration) (bool, error) {
 	x := &s.x
-	ctx, cancel := context.WithTimeout(x.attempt.ctx, ResumeTimeout)
+	if !x.Permit.AllowsPod() {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(x.attempt.ctx, timeout)
 	defer cancel()
 	u := x.attempt.Value()
-	path := strings.TrimSuffix(strings.TrimSuffix(x.EscapedPath, "/"), "/log")
-	request := newGet(u, x.out.base+path, x.out.request.Header)
+	request := x.newSideGet(PodPath(x.EscapedPath))
 	request.Header["Accept"] = []string{"application/json"}
 	resp, err := x.Cluster.sendOwn(ctx, x.Account.Claim, u, x.Sender.Connections(u), request)
 	if err != nil {
@@ -31,4 +42,16 @@ func (s *Source) Pod(pod any) (bool, error) {
 		return false, nil
 	}
 	return true, json.NewDecoder(io.LimitReader(resp.Body, callLimit)).Decode(pod)
+}
+
+// newSideGet returns a short request that accompanies the current attempt of a stream, with the stream's identity.
+func (x *exchange) newSideGet(target string) *httpclient.Request {
+	u := x.attempt.Value()
+	x.prepareHeader(u)
+	request := newGet(u, x.serverPath(u)+target, x.out.request.Header)
+	delete(request.Header, hosts.AttemptHeader) // it describes the stream
+	request.Shareable = x.out.injected && !x.expectsRefusal(u)
+	request.Client = x.Account.Key
+	request.MultiClient = x.Account.Client != nil
+	return request
 }

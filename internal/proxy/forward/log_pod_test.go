@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -29,13 +30,13 @@ func TestThePodOfALogIsReadAtTheLogsServer(t *testing.T) {
 		}
 		defer source.Reject()
 		var pod struct{ Kind string }
-		if ok, err := source.Pod(&pod); !ok || err != nil || pod.Kind != "Pod" {
+		if ok, err := source.Pod(&pod, time.Second); !ok || err != nil || pod.Kind != "Pod" {
 			t.Errorf("got %+v, %t, %v", pod, ok, err)
 		}
-		if ok, err := source.Pod(&pod); ok || err != nil {
+		if ok, err := source.Pod(&pod, time.Second); ok || err != nil {
 			t.Errorf("without the right to read the pod: %t, %v", ok, err)
 		}
-		if _, err := source.Pod(&pod); err == nil {
+		if _, err := source.Pod(&pod, time.Second); err == nil {
 			t.Error("a failure of the server is no error")
 		}
 	})

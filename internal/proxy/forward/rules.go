@@ -23,6 +23,8 @@ type Permit interface {
 	// Renew updates the cluster, the credential and the permissions of a stream that has lost its API
 	// server. It returns why the stream may not continue, or nil if it may.
 	Renew() *flight.EndedError
+	// AllowsPod reports whether kuberelay's own rules would let the client get the pod whose log it requests.
+	AllowsPod() bool
 }
 
 // Sender says with which credential, and as whom, a request is sent.

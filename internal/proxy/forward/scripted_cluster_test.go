@@ -196,6 +196,7 @@ type requestHooks struct {
 
 func (h requestHooks) Check() *flight.EndedError { return h.rules.ended.Load() }
 func (h requestHooks) Renew() *flight.EndedError { return h.rules.ended.Load() }
+func (h requestHooks) AllowsPod() bool           { return true }
 func (h requestHooks) Credentials() Credentials  { return h.rules }
 
 func (h requestHooks) LeaseAt(_ context.Context, u *upstream.Upstream) (*auth.Lease, error) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -25,6 +26,11 @@ type client struct {
 	framing  stream.Framing // the format of a watch's events, for an ERROR event of kuberelay's own
 	slow     bool           // the last write took longer than slowClient
 	gzip     *gzipEncoder   // nil unless kuberelay compresses the response
+}
+
+// isKuberelay reports whether the client is another kuberelay.
+func (c *client) isKuberelay() bool {
+	return c.Asked.FailsOver || c.HTTP.Header[hosts.ViaHeader] != nil
 }
 
 // register lets the registry end or move the stream during the current attempt of source. between is

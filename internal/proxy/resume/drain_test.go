@@ -69,8 +69,9 @@ func TestDrainBreaksLogsOff(t *testing.T) {
 		chunks := make(chan string, 1)
 		defer close(chunks)
 		r.Handle("GET /api/v1/namespaces/x/pods/p/log", fakeapi.Chunks(chunks))
+		r.Servers[0].HandleLogHead("/api/v1/namespaces/x/pods/p/log")
 		_, log := r.Watch(t.Context(), "/api/v1/namespaces/x/pods/p/log?follow=true")
-		chunks <- "a line\n"
+		chunks <- "2026-01-01T00:00:00.000000000Z a line\n"
 		if line, err := log.ReadString('\n'); err != nil || line != "a line\n" {
 			t.Fatalf("%q %v", line, err)
 		}

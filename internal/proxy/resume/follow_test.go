@@ -317,6 +317,7 @@ func TestALogThatCannotBeResumedReleasesItsConnections(t *testing.T) {
 				}
 				after.ServeHTTP(w, r)
 			}))
+			server.HandleLogHead(path)
 		}
 		before.write("first")
 		for range 10 {

@@ -38,8 +38,10 @@ func TestAServerThatRefusesAnAddedParameterGetsTheClientsQuery(t *testing.T) {
 			path, _, _ := strings.Cut(tc.uri, "?")
 			s.Servers[0].Handle(path, tc.refusal)
 			s.Servers[0].Handle(tc.uri, testdaemon.StaysOpen("application/json", tc.want))
+			s.Servers[0].HandleLogHead(path)
 			s.Read(s.Open(tc.uri), tc.want)
-			if asked := len(s.Servers[0].Requests(path)); asked != 2 || len(s.Resumed()) > 0 {
+			heads := len(s.Servers[0].Requests(path + "?limitBytes=*"))
+			if asked := len(s.Servers[0].Requests(path)) - heads; asked != 2 || len(s.Resumed()) > 0 {
 				t.Errorf("%d requests, want 2; resumes: %q", asked, s.Resumed())
 			}
 		})
@@ -124,6 +126,7 @@ func TestALogIsResumedWithinALine(t *testing.T) {
 		const begun = "2026-12-31T23:59:57.000000001Z copying... "
 		s := testdaemon.NewStreams(t, 1)
 		s.Servers[0].Handle(podLog, testdaemon.StaysOpen("text/plain", begun), testdaemon.StaysOpen("text/plain", begun+"done\n"))
+		s.Servers[0].HandleLogHead(podLog)
 		log := s.Open(podLog + "?follow=true")
 		s.Read(log, "copying... ")
 		s.Servers[0].CutConnections()
@@ -138,6 +141,7 @@ func TestALogWhoseLinesDoNotComeAgainDoesNotEndCleanly(t *testing.T) {
 		s.Servers[0].Handle(podLog,
 			testdaemon.StaysOpen("text/plain", "2026-12-31T23:59:57.000000001Z before the rotation\n"),
 			testdaemon.AnswerWith(http.StatusOK, "2026-12-31T23:59:57.500000000Z after it\n"))
+		s.Servers[0].HandleLogHead(podLog)
 		log := s.Open(podLog + "?follow=true")
 		s.Read(log, "before the rotation\n")
 		s.Servers[0].CutConnections()

@@ -17,7 +17,7 @@ type followedLog struct {
 	container    string      // as the client has named it; empty for the pod's first container
 	began        time.Time   // by the API server's clock
 	replay       *time.Timer // runs while lines are being replayed
-	inconclusive int         // how many checks by containerEnded have been inconclusive since the last new byte
+	inconclusive int         // how many checks by checkEnd have been inconclusive since the last new byte
 }
 
 // A resumed log starts at a whole second, so the next API server replays lines that the client

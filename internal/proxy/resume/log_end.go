@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/backoff"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // A client must see a clean end of a log only if the container has terminated. But an API server also ends
 // the response cleanly when it loses the kubelet. So after each clean end, the last lines are requested
-// again: see [stream.Log.EndQuery].
+// again: see [stream.Log.EndQuery]. That response can lose the kubelet too, so the request is repeated while the
+// pod's status says that the container is running.
 
 const (
 	// eofTimeout bounds the wait for EOF on a terminated container's log. If it expires, the log is resumed,
@@ -26,6 +26,11 @@ const (
 	maxInconclusive = 2
 	// maxLastLines bounds the bytes of a log's last lines that are compared.
 	maxLastLines = 1 << 20
+	// statusTimeout bounds the wait for the pod's status, which stays "running" if the node cannot report, or
+	// does not follow logs. firstStatusPause and maxStatusPause bound the exponential backoff meanwhile.
+	statusTimeout    = 5 * time.Second
+	firstStatusPause = 50 * time.Millisecond
+	maxStatusPause   = 500 * time.Millisecond
 )
 
 var (
@@ -45,7 +50,7 @@ func (s *Stream) logEnded(log *followedLog) state {
 		log.inconclusive = 0
 	}
 	s.reader.resp.Body.Close()
-	if s.client.renew() && log.containerEnded() {
+	if s.logComplete(log) {
 		s.client.Result.Upstream = from
 		return s.complete()
 	}
@@ -53,9 +58,54 @@ func (s *Stream) logEnded(log *followedLog) state {
 	return resuming
 }
 
-// containerEnded reports whether the container has terminated and the client has all of its log. The
-// container may have restarted since, so its previous instance is checked too.
-func (l *followedLog) containerEnded() bool {
+// ending is what the last lines of a log show.
+type ending uint8
+
+const (
+	// notEnded means that the container is running, or that the client may lack lines.
+	notEnded ending = iota
+	// seemsEnded means that the client has the last lines of the current instance, and that their response has
+	// ended. It also ends if the kubelet is lost.
+	seemsEnded
+	// hasEnded means that the client's instance has been replaced or removed.
+	hasEnded
+)
+
+// logComplete reports whether the container has terminated and the client has all of its log.
+func (s *Stream) logComplete(log *followedLog) bool {
+	deadline := time.Now().Add(statusTimeout)
+	// A kuberelay that follows the log through this one waits for the status itself. Its checks must end at once.
+	clientChecks := s.client.isKuberelay() && log.HasStamps()
+	for pause := firstStatusPause; s.client.renew(); pause = backoff.Next(pause, firstStatusPause, maxStatusPause) {
+		end := log.checkEnd()
+		if end != seemsEnded {
+			return end == hasEnded
+		}
+		left := time.Until(deadline)
+		if clientChecks || left <= 0 || !log.mayBeRunning(left) {
+			return true
+		}
+		if !sleep(s.client.HTTP.Context(), min(pause, time.Until(deadline))) {
+			break
+		}
+	}
+	return false
+}
+
+// mayBeRunning reports whether the pod's status says that the container is running, or the API server fails to
+// tell. It is false if the client may not get the pod.
+func (l *followedLog) mayBeRunning(timeout time.Duration) bool {
+	var p pod
+	if _, err := l.source.Pod(&p, timeout); err != nil {
+		return true
+	}
+	c, _ := p.container(l.container)
+	return c.State.Running != nil
+}
+
+// checkEnd requests the last lines. The container may have restarted since, so its previous instance is checked
+// too.
+func (l *followedLog) checkEnd() ending {
 	inconclusive := l.inconclusive
 	for _, previous := range []bool{false, true} {
 		query, ok := l.EndQuery(time.Now(), previous)
@@ -67,19 +117,23 @@ func (l *followedLog) containerEnded() bool {
 			// 404: the pod is gone. 204: an unscheduled pod has replaced it. 400: the kubelet no longer has
 			// the log.
 			gone := code == http.StatusNotFound || code == http.StatusNoContent || code == http.StatusBadRequest
-			return gone && !previous
+			if gone && !previous {
+				return hasEnded
+			}
+			break
 		}
 		body, err := l.readLastLines(backoff.Exponential(eofTimeout, maxEOFTimeout, inconclusive))
-		if err == nil && l.HasAll(body, previous) {
-			return true
-		}
+		hasAll := err == nil && l.HasAll(body, previous)
 		ended := err == nil || errors.Is(err, errTooLong)
-		if ended && !previous && inconclusive >= maxInconclusive {
-			return true
+		if hasAll || ended && !previous && inconclusive >= maxInconclusive {
+			if previous || l.Previous() {
+				return hasEnded
+			}
+			return seemsEnded
 		}
 		l.inconclusive = inconclusive + 1
 	}
-	return false
+	return notEnded
 }
 
 // readLastLines reads and closes the current response. Any error but errTooLong means that the
@@ -94,22 +148,4 @@ func (l *followedLog) readLastLines(timeout time.Duration) ([]byte, error) {
 	}
 	_, err = io.Copy(io.Discard, l.source.Response().Body)
 	return nil, cmp.Or(err, errTooLong)
-}
-
-// open sends a log's first request. Before that it reads the preceding lines, if they are needed to resume
-// it: see [stream.Log.PrecedingQuery].
-func (l *followedLog) open(query string) *forward.Failure {
-	preceding, needed := l.PrecedingQuery()
-	if !needed {
-		return l.source.Open(query, nil)
-	}
-	if f := l.source.Open(preceding, nil); f != nil {
-		return f
-	}
-	if l.source.Response().StatusCode != http.StatusOK {
-		l.source.Discard() // the client gets the response to its own request
-	} else if body, err := l.readLastLines(forward.ResumeTimeout); err == nil {
-		l.Preceding(body, time.Now())
-	}
-	return l.source.Repeat(query)
 }

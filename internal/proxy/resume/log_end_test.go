@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
@@ -19,12 +20,17 @@ import (
 // node serves a container's log and its pod as an API server with a real kubelet does.
 type node struct {
 	t *testing.T
+	// stamp returns what the node adds to a line if it is asked for time stamps.
+	stamp func(kubelets string) string
 
 	mu      sync.Mutex
 	lives   []*life       // guarded by mu
 	down    bool          // guarded by mu; the kubelet
 	killed  int           // guarded by mu; how often the kubelet was killed
 	pod     int           // guarded by mu; the status code for the pod
+	status  string        // guarded by mu; the pod's field for the container
+	stale   bool          // guarded by mu; the pod's status says "running" for a container that has ended
+	losses  int           // guarded by mu; how many more responses lose the kubelet after their last line
 	changed chan struct{} // guarded by mu
 	refused chan struct{} // gets a value when a request has found the kubelet down
 }
@@ -40,6 +46,7 @@ func newNode(t *testing.T) (*node, *testdaemon.Streams) {
 	s := testdaemon.NewStreams(t, 1)
 	n := &node{
 		t: t, lives: []*life{{started: time.Now().Add(-time.Hour)}}, pod: http.StatusOK,
+		stamp: func(kubelets string) string { return kubelets }, status: "containerStatuses",
 		changed: make(chan struct{}), refused: make(chan struct{}, 1),
 	}
 	s.Servers[0].Handle("GET "+podLog, http.HandlerFunc(n.serveLog))
@@ -85,8 +92,13 @@ func (n *node) servePod(w http.ResponseWriter, _ *http.Request) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	w.WriteHeader(n.pod)
-	fmt.Fprintf(w, `{"status":{"containerStatuses":[{"name":"c","restartCount":%d,"state":{"running":{"startedAt":%q}},"lastState":{"terminated":{"startedAt":%q}}}]}}`,
-		len(n.lives)-1, n.lives[len(n.lives)-1].started.Format(time.RFC3339), n.lives[max(0, len(n.lives)-2)].started.Format(time.RFC3339))
+	current, last := n.lives[len(n.lives)-1], n.lives[max(0, len(n.lives)-2)]
+	state := "running"
+	if current.ended && !n.stale {
+		state = "terminated"
+	}
+	fmt.Fprintf(w, `{"status":{%q:[{"name":"c","restartCount":%d,"state":{%q:{"startedAt":%q}},"lastState":{"terminated":{"startedAt":%q}}}]}}`,
+		n.status, len(n.lives)-1, state, current.started.Format(time.RFC3339), last.started.Format(time.RFC3339))
 }
 
 func (n *node) serveLog(w http.ResponseWriter, r *http.Request) {
@@ -117,9 +129,19 @@ func (n *node) serveLog(w http.ResponseWriter, r *http.Request) {
 		sent = max(0, len(l.lines)-tail)
 	}
 	for n.killed == killed && r.Context().Err() == nil { // the response ends in order if the kubelet dies
-		io.WriteString(w, strings.Join(l.lines[sent:], ""))
+		for _, line := range l.lines[sent:] {
+			stamp, text, _ := strings.Cut(line, " ")
+			if query.Has("timestamps") {
+				io.WriteString(w, n.stamp(stamp+" "))
+			}
+			io.WriteString(w, text)
+		}
 		http.NewResponseController(w).Flush()
 		if sent = len(l.lines); l.ended || !query.Has("follow") {
+			return
+		}
+		if n.losses > 0 {
+			n.losses--
 			return
 		}
 		changed := n.changed
@@ -210,6 +232,104 @@ func TestALogEndsAlthoughOneServerCannotReachTheKubelet(t *testing.T) {
 		n.change(func(l *life) { l.write("last"); l.ended = true })
 		if got, err := io.ReadAll(log); err != nil || string(got) != "last\n" || len(s.Resumed()) > 0 {
 			t.Errorf("the client got %q, %v; resumes: %q", got, err, s.Resumed())
+		}
+	})
+}
+
+func TestALogContinuesAlthoughItsChecksLoseTheKubeletToo(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		status, query string
+		losses        int
+	}{
+		{"containerStatuses", "", 2},
+		{"containerStatuses", "&timestamps=true&tailLines=0", 2},
+		{"initContainerStatuses", "&container=c", 3},
+		{"ephemeralContainerStatuses", "&container=c", 8},
+	} {
+		testnet.Run(t, fmt.Sprint(tc), func(t *testing.T) {
+			n, s := newNode(t)
+			n.change(func(l *life) { l.write("a"); n.status = tc.status })
+			log := s.Open(podLog + "?follow=true" + tc.query)
+			n.change(func(*life) { n.losses = tc.losses })
+			time.Sleep(10 * time.Second)
+			n.change(func(l *life) {
+				if n.losses > 0 {
+					t.Errorf("%d of %d losses have not happened", n.losses, tc.losses)
+				}
+				l.write("last")
+				l.ended = true
+			})
+			if got, err := io.ReadAll(log); err != nil || !strings.HasSuffix(string(got), "last\n") {
+				t.Errorf("the client got %q, %v", got, err)
+			}
+		})
+	}
+}
+
+func TestAFinishedLogWaitsForThePodsStatusOnlyBriefly(t *testing.T) {
+	t.Parallel()
+	const never = time.Hour
+	for _, tc := range []struct {
+		name        string
+		pod         int
+		lag         time.Duration // of the pod's status
+		least, most time.Duration
+	}{
+		{"the status is current", http.StatusOK, 0, 0, 10 * time.Millisecond},
+		{"the status lags", http.StatusOK, 500 * time.Millisecond, 500 * time.Millisecond, time.Second},
+		{"the status is stale", http.StatusOK, never, 5 * time.Second, 5100 * time.Millisecond},
+		{"the API server fails", http.StatusInternalServerError, never, 5 * time.Second, 5100 * time.Millisecond},
+		{"the client may not get the pod", http.StatusForbidden, never, 0, 10 * time.Millisecond},
+	} {
+		testnet.Run(t, tc.name, func(t *testing.T) {
+			n, s := newNode(t)
+			n.change(func(l *life) { l.write("a"); l.ended, n.stale, n.pod = true, tc.lag > 0, tc.pod })
+			defer time.AfterFunc(tc.lag, func() { n.change(func(*life) { n.stale = false }) }).Stop()
+			began := time.Now()
+			got, err := io.ReadAll(s.Open(podLog + "?follow=true"))
+			if took := time.Since(began); err != nil || string(got) != "a\n" || took < tc.least || took > tc.most {
+				t.Errorf("the client got %q, %v after %v", got, err, took)
+			}
+			if asked := len(s.Servers[0].Requests("GET /api/v1/namespaces/default/pods/p*")); asked > 30 {
+				t.Errorf("%d requests", asked)
+			}
+		})
+	}
+}
+
+func TestALogEndsIfItsPodChangesDuringTheWaitForTheStatus(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(n *node){
+		"the container restarts": (*node).restart,
+		"the pod is deleted":     func(n *node) { n.pod = http.StatusNotFound },
+		"the pod is replaced":    func(n *node) { n.pod = http.StatusNoContent },
+	} {
+		testnet.Run(t, name, func(t *testing.T) {
+			n, s := newNode(t)
+			n.change(func(l *life) { l.write("a"); l.ended, n.stale = true, true })
+			defer time.AfterFunc(time.Second, func() { n.change(func(*life) { change(n) }) }).Stop()
+			began := time.Now()
+			got, err := io.ReadAll(s.Open(podLog + "?follow=true"))
+			if took := time.Since(began); err != nil || string(got) != "a\n" || took < time.Second || took > 3*time.Second {
+				t.Errorf("the client got %q, %v after %v", got, err, took)
+			}
+		})
+	}
+}
+
+// If both waited for a stale status, the first kuberelay would take each of its checks for a running container.
+func TestOnlyTheFirstOfTwoKuberelaysWaitsForTheStatus(t *testing.T) {
+	t.Parallel()
+	testnet.Test(t, func(t *testing.T) {
+		n, _ := newNode(t)
+		n.change(func(l *life) { l.write("a"); l.ended, n.stale = true, true })
+		host := testdaemon.Start(t, testdaemon.Servers(t, 1))
+		host.Handle("GET "+podLog, http.HandlerFunc(n.serveLog))
+		host.Handle("GET "+strings.TrimSuffix(podLog, "/log"), http.HandlerFunc(n.servePod))
+		got := host.Do(http.MethodGet, podLog+"?follow=true&timestamps=true", "", hosts.ViaHeader, "another")
+		if reads := len(host.Servers[0].Requests(strings.TrimSuffix(podLog, "/log"))); got.Code != http.StatusOK || reads > 0 {
+			t.Errorf("%+v after %d reads of the pod", got, reads)
 		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
 // A log stream does not follow a container restart: it is resumed from the previous instance, as with kubectl
@@ -46,7 +48,7 @@ func (l *followedLog) checkInstance() error {
 		return nil
 	}
 	var p pod
-	found, err := l.source.Pod(&p)
+	found, err := l.source.Pod(&p, forward.ResumeTimeout)
 	if err != nil {
 		return err
 	}
@@ -63,23 +65,31 @@ func (l *followedLog) checkInstance() error {
 }
 
 // instanceAt finds the instance of the named container that was current at the given time. previous is true
-// if its log now needs previous=true, and known is false if the kubelet no longer serves it. An empty name
-// means the first container.
+// if its log now needs previous=true, and known is false if the kubelet no longer serves it.
 func (p *pod) instanceAt(at time.Time, name string) (previous, known bool) {
-	all := slices.Concat(p.Status.ContainerStatuses, p.Status.InitContainerStatuses, p.Status.EphemeralContainerStatuses)
-	i := slices.IndexFunc(all, func(c containerStatus) bool { return name == "" || c.Name == name })
-	if i < 0 || p.Metadata.CreationTimestamp.After(at) {
+	c, found := p.container(name)
+	if !found || p.Metadata.CreationTimestamp.After(at) {
 		return false, false
 	}
-	current := all[i].State.Running
-	last := all[i].LastState.Terminated
+	current := c.State.Running
+	last := c.LastState.Terminated
 	if current == nil {
-		current = all[i].State.Terminated
+		current = c.State.Terminated
 	}
 	currentHadStarted := current != nil && !current.StartedAt.After(at)
-	if all[i].RestartCount == 0 || currentHadStarted {
+	if c.RestartCount == 0 || currentHadStarted {
 		return false, true
 	}
 	// While a container waits for its next start, its last instance is served as the current one.
 	return current != nil, last != nil && !last.StartedAt.After(at)
+}
+
+// container returns the status of the named container. An empty name means the first container.
+func (p *pod) container(name string) (_ containerStatus, found bool) {
+	for _, c := range slices.Concat(p.Status.ContainerStatuses, p.Status.InitContainerStatuses, p.Status.EphemeralContainerStatuses) {
+		if name == "" || c.Name == name {
+			return c, true
+		}
+	}
+	return containerStatus{}, false
 }

@@ -142,6 +142,7 @@ func TestALogReturnsToTheOnlyReadyServer(t *testing.T) {
 		})
 		continues := testdaemon.StaysOpen("text/plain", first+second)
 		s.Servers[0].Handle("GET "+path, losesKubelet, continues)
+		s.Servers[0].HandleLogHead(path)
 		s.Servers[1].Handle("GET "+path, continues)
 		s.Read(s.Open(path+"?follow=true"), "one\ntwo\n")
 		if got := s.Servers[1].Requests("GET " + path); len(got) > 0 {

@@ -195,6 +195,11 @@ func (r *reader) passFrames(buf *frameBuffer) (over bool, _ error) {
 // end of p were not consumed. flush is true if no more bytes can be added to p.
 func (r *reader) pass(p []byte, flush bool) (rest int, _ error) {
 	log := r.log()
+	if log != nil && len(p) > 0 {
+		if err := log.readHeads(); err != nil {
+			return 0, err
+		}
+	}
 	wasReplaying := log.replaying()
 	r.endCompression()
 	if flush && r.follower.Whole() { // the follower may pass on the first piece of a frame

@@ -34,6 +34,7 @@ func TestAStopDoesNotWaitForTheEndOfALogLine(t *testing.T) {
 	testnet.Test(t, func(t *testing.T) {
 		s := testdaemon.NewStreams(t, 1)
 		s.Servers[0].Handle(podLog, testdaemon.StaysOpen("text/plain", "2026-12-31T23:59:57.000000001Z name: "))
+		s.Servers[0].HandleLogHead(podLog)
 		body := stall(s, podLog+"?follow=true")
 		s.Registry.End(t.Context(), flight.Match{}, flight.Stop)
 		if got, err := io.ReadAll(body); err == nil || string(got) != "name: " {

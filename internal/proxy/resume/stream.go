@@ -21,7 +21,6 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/frame"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -164,8 +163,7 @@ func (s *Stream) open() state {
 	}
 	if s.reader.follower != nil && resp.Uncompressed &&
 		httpguts.HeaderValuesContainsToken(s.client.HTTP.Header["Accept-Encoding"], "gzip") {
-		isKuberelay := s.client.Asked.FailsOver || s.client.HTTP.Header[hosts.ViaHeader] != nil
-		s.client.gzip = &gzipEncoder{memberPerBatch: isKuberelay}
+		s.client.gzip = &gzipEncoder{memberPerBatch: s.client.isKuberelay()}
 		s.client.Writer.Header().Set("Content-Encoding", "gzip")
 	}
 	if log := s.reader.log(); log != nil {
@@ -190,7 +188,7 @@ func (s *Stream) attach() state {
 	return reading
 }
 
-// request sends the request with the follower's query. If the API server may have refused the
+// request sends the request with the follower's query. If the API server may have refused or misread the
 // parameters that the follower added, request sends the client's original query next.
 func (s *Stream) request(follower follower) *forward.Failure {
 	own := s.client.HTTP.URL.RawQuery
@@ -212,12 +210,17 @@ func (s *Stream) request(follower follower) *forward.Failure {
 	if f != nil {
 		return f
 	}
+	repeat := false
 	switch s.source.Response().StatusCode {
+	case http.StatusOK:
+		log, isLog := follower.(*followedLog)
+		repeat = isLog && log.needsOwnQuery()
 	case http.StatusBadRequest, http.StatusNotAcceptable, http.StatusUnprocessableEntity, http.StatusNotImplemented:
-		if follower.Plain() {
-			s.source.Reject()
-			return s.source.Repeat(own)
-		}
+		repeat = follower.Plain()
 	}
-	return nil
+	if !repeat {
+		return nil
+	}
+	s.source.Reject()
+	return s.source.Repeat(own)
 }

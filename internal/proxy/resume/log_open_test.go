@@ -1,0 +1,97 @@
+package resume_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+)
+
+func TestALogHasTheSameBytesOnEveryKindOfNode(t *testing.T) {
+	t.Parallel()
+	const (
+		banner = "starting"
+		paid   = "2026-03-04T10:15:00.481516234Z paid"
+		late   = "2026-03-04T10:15:02.271828182Z refunded"
+	)
+	for kind, stamp := range map[string]func(string) string{
+		"a kubelet":    func(kubelets string) string { return kubelets },
+		"no stamps":    func(string) string { return "" },
+		"another form": func(string) string { return "2026-03-04 10:15:01.5 +0000 UTC " },
+		"no date":      func(string) string { return "[1772619301] " },
+	} {
+		for _, tc := range []struct {
+			query  string
+			before []string
+			want   string
+		}{
+			{"", []string{paid}, paid + "\n" + late + "\n"},
+			{"", []string{banner}, banner + "\n" + late + "\n"},
+			{"", nil, late + "\n"},
+			{"&tailLines=1", []string{banner, paid}, paid + "\n" + late + "\n"},
+			{"&tailLines=1", nil, late + "\n"},
+			{"&tailLines=0", []string{banner}, late + "\n"},
+			{"&tailLines=0", nil, late + "\n"},
+			{"&sinceSeconds=7200", []string{paid}, paid + "\n" + late + "\n"},
+			{"&sinceTime=1999-01-01T00:00:00Z", nil, late + "\n"},
+			{"&limitBytes=4", []string{paid}, "2026"},
+		} {
+			testnet.Run(t, fmt.Sprint(kind, tc.query, tc.before), func(t *testing.T) {
+				n, s := newNode(t)
+				n.stamp = stamp
+				n.change(func(l *life) { l.write(tc.before...) })
+				log := s.Open(podLog + "?follow=true" + tc.query)
+				time.Sleep(time.Minute)
+				n.change(func(l *life) { l.write(late); l.ended = true })
+				if got, err := io.ReadAll(log); err != nil || string(got) != tc.want {
+					t.Errorf("the client got %q, %v, want %q", got, err, tc.want)
+				}
+			})
+		}
+	}
+}
+
+func TestTheHeadOfALogTakesNoExtraRoundTrip(t *testing.T) {
+	t.Parallel()
+	for query, wantRequests := range map[string]int{"": 2, "&tailLines=5": 3, "&timestamps=true": 1} {
+		testnet.Run(t, query, func(t *testing.T) {
+			n, s := newNode(t)
+			n.change(func(l *life) { l.write("a") })
+			s.Servers[0].Handle("GET "+podLog, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				time.Sleep(time.Second)
+				n.serveLog(w, r)
+			}))
+			began := time.Now()
+			_, err := s.Open(podLog + "?follow=true" + query).Read(make([]byte, 1))
+			took, requests := time.Since(began), len(s.Servers[0].Requests(podLog))
+			if err != nil || took >= 2*time.Second || requests != wantRequests {
+				t.Errorf("the first byte came after %v and %d requests, want %d: %v", took, requests, wantRequests, err)
+			}
+		})
+	}
+}
+
+func TestALogWhoseHeadCannotBeReadCountsAsAKubelets(t *testing.T) {
+	t.Parallel()
+	for name, head := range map[string]http.Handler{
+		"an error":    fakeapi.Kubelet500(),
+		"no response": http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }),
+	} {
+		testnet.Run(t, name, func(t *testing.T) {
+			n, s := newNode(t)
+			n.change(func(l *life) { l.write("a") })
+			s.Servers[0].Handle("GET "+podLog+"?limitBytes=*", head)
+			log := s.Open(podLog + "?follow=true")
+			s.Read(log, "a\n")
+			n.withoutKubelet(func(l *life) { l.write("b") })
+			s.Read(log, "b\n")
+			if asked := len(s.Servers[0].Requests(podLog + "?limitBytes=*")); asked != 2 {
+				t.Errorf("the head was requested %d times, want 2", asked)
+			}
+		})
+	}
+}

@@ -10,19 +10,14 @@ import (
 // parameter while the container's own lines begin with such stamps. One response does not show which applies. So
 // the log's first bytes, its head, are read without time stamps and with them, and compared.
 
-const (
-	// HeadBytes is the longest head that is compared. A head also ends with its first line.
-	HeadBytes = 64
-	// maxHeadReads is how often the heads are read: when the log is opened, and at its first line if that was too
-	// early.
-	maxHeadReads = 2
-)
+// HeadBytes is the longest head that is compared. A head also ends with its first line.
+const HeadBytes = 64
 
 // heads is what is known of a log's first bytes.
 type heads struct {
-	reads    int    // how often they were requested; maxHeadReads once they are no longer needed
-	plain    []byte // the head without time stamps, until the first line is compared with it
+	read     bool   // they are not requested again
 	wasEmpty bool   // the log had no line when the client began to follow it
+	plain    []byte // the head without time stamps, until the first line is compared with it
 	kubelet  bool   // the node is known to add time stamps as a kubelet does
 }
 
@@ -33,7 +28,7 @@ func (l *Log) StartsAtHead() bool { return l.heads.wasEmpty || !l.tail && !l.beg
 // HeadQueries returns the queries for the heads that are still needed, if any. Until there are none, the bytes of
 // a response must not be passed on.
 func (l *Log) HeadQueries() []string {
-	if l.stamps || l.plain || l.opaque || l.heads.reads >= maxHeadReads {
+	if l.heads.read || l.stamps || l.plain || l.opaque {
 		return nil
 	}
 	without := slices.Concat(positionParameters, []string{"follow"})
@@ -45,20 +40,21 @@ func (l *Log) HeadQueries() []string {
 	return []string{plain, rewrite(l.query, without, limit, "timestamps=true")}
 }
 
-// Heads takes the responses to [Log.HeadQueries], or nil if a request has failed. After [ErrPlain], the current
-// response has to be replaced with one to the next [Log.Query].
+// Heads takes the responses to [Log.HeadQueries], or nil if a request has failed. The node then counts as a
+// kubelet. The head of an empty log is needed once more, at its first line. After [ErrPlain], the current response
+// has to be replaced with one to the next [Log.Query].
 func (l *Log) Heads(bodies [][]byte) error {
 	h := &l.heads
-	h.reads++
-	switch {
-	case bodies == nil:
-		return nil
-	case slices.ContainsFunc(bodies, func(body []byte) bool { return len(body) == 0 }):
-		h.wasEmpty = h.wasEmpty || h.reads == 1
+	empty := slices.ContainsFunc(bodies, func(body []byte) bool { return len(body) == 0 })
+	if empty && !h.wasEmpty {
+		h.wasEmpty = true
 		return nil
 	}
-	h.reads = maxHeadReads
-	if len(bodies) == 1 {
+	h.read = true
+	switch {
+	case bodies == nil || empty:
+		return nil
+	case len(bodies) == 1:
 		h.plain = bodies[0]
 		return nil
 	}

@@ -37,7 +37,8 @@ func TestWhatTheHeadsOfALogDecide(t *testing.T) {
 		{"no stamps, and a tail", "&tailLines=1", [][]string{{"a\n", "a\n"}}, "", ownQuery},
 		{"no stamps, and a late line", "&tailLines=1", [][]string{{"", ""}, {"@1 a\n"}}, "@1 a\n", "@1 a\n"},
 		{"another form", "", [][]string{{"a\n"}}, "12:00 a\n", ownQuery},
-		{"no head can be read", "", [][]string{nil, nil}, "@1 a\n", "a\n"},
+		{"the head stays empty", "", [][]string{{""}, {""}}, "@1 a\n", "a\n"},
+		{"no head can be read", "", [][]string{nil}, "@1 a\n", "a\n"},
 	} {
 		l := NewLog("follow=true" + tc.query)
 		var err error

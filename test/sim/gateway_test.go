@@ -72,6 +72,9 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		at: s.now(), call: number, path: r.URL.Path, address: over.host.name, link: over,
 		served: !s.has(allThrottled) && s.requests.Allow(),
 	}
+	if r.URL.Path == podLog && !r.URL.Query().Has("follow") {
+		seen.call = -1
+	}
 	s.seenMu.Lock()
 	place := len(s.seen)
 	s.seen = append(s.seen, seen)
@@ -183,7 +186,7 @@ func (s *site) serveDownload(w http.ResponseWriter, r *http.Request, one call) {
 func (s *site) serveLog(w http.ResponseWriter, r *http.Request, lines []time.Duration) {
 	w.Header().Set("Content-Type", "text/plain")
 	since, _ := time.Parse(time.RFC3339, r.URL.Query().Get("sinceTime"))
-	s.stream(w, r, lines, func(n int) {
+	send := func(n int) {
 		written := s.began.Add(lines[n])
 		if written.Before(since) {
 			return
@@ -192,7 +195,14 @@ func (s *site) serveLog(w http.ResponseWriter, r *http.Request, lines []time.Dur
 			fmt.Fprint(w, written.UTC().Format("2006-01-02T15:04:05.000000000Z07:00 "))
 		}
 		fmt.Fprintf(w, "line %d\n", n)
-	})
+	}
+	if r.URL.Query().Has("follow") {
+		s.stream(w, r, lines, send)
+		return
+	}
+	for n := 0; n < len(lines) && lines[n] <= s.now(); n++ { // kuberelay reads the first bytes on its own
+		send(n)
+	}
 }
 
 // stream sends each item at its time, and stays open after the last one.

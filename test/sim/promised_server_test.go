@@ -84,14 +84,19 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			first = max(1, int(since.Sub(s.began)/stageTick))
 		}
 		line := func(n int) string { // the same at every server
+			if !query.Has("timestamps") {
+				return strconv.Itoa(n)
+			}
 			return s.began.Add(time.Duration(n)*stageTick).UTC().Format("2006-01-02T15:04:05.000000000Z ") + strconv.Itoa(n)
 		}
 		if query.Has("follow") {
 			s.stream(w, first, line)
 			return
 		}
-		tail, _ := strconv.Atoi(query.Get("tailLines")) // kuberelay reads the last lines on its own
-		for n := max(1, current-tail+1); n <= current; n++ {
+		if tail, err := strconv.Atoi(query.Get("tailLines")); err == nil { // kuberelay reads the last lines on its own
+			first = max(1, current-tail+1)
+		}
+		for n := first; n <= current; n++ {
 			fmt.Fprintln(w, line(n))
 		}
 	case path.Base(r.URL.Path) == "unanswered":

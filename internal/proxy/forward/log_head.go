@@ -7,10 +7,14 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
+
+// headGrace is how much longer than the log's own request its heads may take. The client waits meanwhile.
+const headGrace = time.Second
 
 var headGuard = guard.At("first bytes of a log")
 
@@ -18,7 +22,7 @@ var headGuard = guard.At("first bytes of a log")
 // server of one attempt, and end with that attempt at the latest.
 type logHeads struct {
 	queries []string
-	attempt context.Context // nil until the requests are sent
+	cancel  context.CancelFunc // nil until the requests are sent
 	running sync.WaitGroup
 	bodies  [][]byte // valid once running is done; nil for a request that has failed
 }
@@ -29,7 +33,7 @@ func (s *Source) PrefetchHeads(queries []string) { s.x.heads = &logHeads{queries
 
 // prefetchHeads is called as an attempt is sent.
 func (x *exchange) prefetchHeads() {
-	if x.heads.attempt == nil {
+	if x.heads.cancel == nil {
 		x.sendHeads(x.heads)
 	} else {
 		x.heads = nil // they have ended with the previous attempt
@@ -37,8 +41,8 @@ func (x *exchange) prefetchHeads() {
 }
 
 // Heads requests a log with each query from the current attempt's API server, with the log's identity. It returns
-// the first line of each response, up to [stream.HeadBytes]. The result is nil if a request fails, or takes longer
-// than [ResumeTimeout].
+// the first line of each response, up to [stream.HeadBytes]. The result is nil if a request fails, or takes much
+// longer than the attempt did.
 func (s *Source) Heads(queries []string) [][]byte {
 	x := &s.x
 	h := x.heads
@@ -50,6 +54,8 @@ func (s *Source) Heads(queries []string) [][]byte {
 		h = &logHeads{queries: queries}
 		x.sendHeads(h)
 	}
+	defer h.cancel()
+	defer headGuard.After(headGrace+2*x.attempt.latency, h.cancel).Stop() // a new connection takes more round trips
 	h.running.Wait()
 	if slices.ContainsFunc(h.bodies, func(body []byte) bool { return body == nil }) {
 		return nil
@@ -76,7 +82,8 @@ func (x *exchange) reauthorize() bool {
 
 // sendHeads starts the requests. Their goroutines do not use the exchange.
 func (x *exchange) sendHeads(h *logHeads) {
-	h.attempt = x.attempt.ctx
+	ctx, cancel := context.WithCancel(x.attempt.ctx)
+	h.cancel = cancel
 	h.bodies = make([][]byte, len(h.queries))
 	u := x.attempt.Value()
 	cluster := x.Cluster
@@ -85,8 +92,6 @@ func (x *exchange) sendHeads(h *logHeads) {
 	for i, query := range h.queries {
 		request := x.newSideGet(x.EscapedPath + "?" + query)
 		headGuard.GoIn(&h.running, func() {
-			ctx, cancel := context.WithTimeout(h.attempt, ResumeTimeout)
-			defer cancel()
 			if resp, err := cluster.sendOwn(ctx, claim, u, conns, request); err == nil {
 				h.bodies[i] = readHead(resp)
 			}

@@ -27,10 +27,11 @@ const (
 	// maxLastLines bounds the bytes of a log's last lines that are compared.
 	maxLastLines = 1 << 20
 	// statusTimeout bounds the wait for the pod's status, which stays "running" if the node cannot report, or
-	// does not follow logs. firstStatusPause and maxStatusPause bound the exponential backoff meanwhile.
-	statusTimeout    = 5 * time.Second
-	firstStatusPause = 50 * time.Millisecond
-	maxStatusPause   = 500 * time.Millisecond
+	// does not follow logs.
+	statusTimeout = 5 * time.Second
+	// minStatusPause is the shortest pause between two checks meanwhile. Later pauses take an eighth of the time
+	// so far, so that a log ends soon after the status changes, and a stale status costs at most 31 checks.
+	minStatusPause = 50 * time.Millisecond
 )
 
 var (
@@ -73,19 +74,21 @@ const (
 
 // logComplete reports whether the container has terminated and the client has all of its log.
 func (s *Stream) logComplete(log *followedLog) bool {
-	deadline := time.Now().Add(statusTimeout)
+	began := time.Now()
 	// A kuberelay that follows the log through this one waits for the status itself. Its checks must end at once.
 	clientChecks := s.client.isKuberelay() && log.HasStamps()
-	for pause := firstStatusPause; s.client.renew(); pause = backoff.Next(pause, firstStatusPause, maxStatusPause) {
+	for s.client.renew() {
 		end := log.checkEnd()
 		if end != seemsEnded {
 			return end == hasEnded
 		}
-		left := time.Until(deadline)
+		left := statusTimeout - time.Since(began)
 		if clientChecks || left <= 0 || !log.mayBeRunning(left) {
 			return true
 		}
-		if !sleep(s.client.HTTP.Context(), min(pause, time.Until(deadline))) {
+		waited := time.Since(began)
+		pause := min(max(minStatusPause, waited/8), statusTimeout-waited)
+		if !sleep(s.client.HTTP.Context(), pause) {
 			break
 		}
 	}

@@ -277,7 +277,7 @@ func TestAFinishedLogWaitsForThePodsStatusOnlyBriefly(t *testing.T) {
 		least, most time.Duration
 	}{
 		{"the status is current", http.StatusOK, 0, 0, 10 * time.Millisecond},
-		{"the status lags", http.StatusOK, 500 * time.Millisecond, 500 * time.Millisecond, time.Second},
+		{"the status lags", http.StatusOK, 500 * time.Millisecond, 500 * time.Millisecond, 570 * time.Millisecond},
 		{"the status is stale", http.StatusOK, never, 5 * time.Second, 5100 * time.Millisecond},
 		{"the API server fails", http.StatusInternalServerError, never, 5 * time.Second, 5100 * time.Millisecond},
 		{"the client may not get the pod", http.StatusForbidden, never, 0, 10 * time.Millisecond},
@@ -291,7 +291,7 @@ func TestAFinishedLogWaitsForThePodsStatusOnlyBriefly(t *testing.T) {
 			if took := time.Since(began); err != nil || string(got) != "a\n" || took < tc.least || took > tc.most {
 				t.Errorf("the client got %q, %v after %v", got, err, took)
 			}
-			if asked := len(s.Servers[0].Requests("GET /api/v1/namespaces/default/pods/p*")); asked > 30 {
+			if asked := len(s.Servers[0].Requests("GET /api/v1/namespaces/default/pods/p*")); asked > 63 {
 				t.Errorf("%d requests", asked)
 			}
 		})

@@ -85,12 +85,16 @@ func TestALogWhoseHeadCannotBeReadCountsAsAKubelets(t *testing.T) {
 			n, s := newNode(t)
 			n.change(func(l *life) { l.write("a") })
 			s.Servers[0].Handle("GET "+podLog+"?limitBytes=*", head)
+			began := time.Now()
 			log := s.Open(podLog + "?follow=true")
 			s.Read(log, "a\n")
+			if took := time.Since(began); took > 1100*time.Millisecond {
+				t.Errorf("the first line came after %v", took)
+			}
 			n.withoutKubelet(func(l *life) { l.write("b") })
 			s.Read(log, "b\n")
-			if asked := len(s.Servers[0].Requests(podLog + "?limitBytes=*")); asked != 2 {
-				t.Errorf("the head was requested %d times, want 2", asked)
+			if asked := len(s.Servers[0].Requests(podLog + "?limitBytes=*")); asked != 1 {
+				t.Errorf("the head was requested %d times, want 1", asked)
 			}
 		})
 	}

@@ -24,11 +24,14 @@ func KubeconfigConnection(ref auth.KubeconfigRef) Connection {
 
 // keepContexts makes each reader of a kubeconfig without a context use the one that the daemon has kept.
 func (c *Configuration) keepContexts() {
-	beside := []string{c.StateFile}
-	if c.StateFile == "" { // a command does not know systemd's directory, but it knows the socket
-		beside = []string{decision.SystemdStateFile(), c.Admin.ControlSocket}
+	// A command does not know systemd's directory, but it knows the socket.
+	withoutStateFile := []string{decision.SystemdStateFile(), c.Admin.ControlSocket}
+	if c.StateFile == "" {
+		c.KeptContexts = keptcontext.NewSet(withoutStateFile...)
+	} else {
+		c.KeptContexts = keptcontext.NewSet(c.StateFile)
+		c.KeptContexts.MovedFrom(withoutStateFile...)
 	}
-	c.KeptContexts = keptcontext.NewSet(beside...)
 	keep := func(entry string, ref *auth.KubeconfigRef) {
 		if ref != nil && ref.Path != "" && ref.Context == "" {
 			ref.Kept = c.KeptContexts.Add(entry, ref.Path)

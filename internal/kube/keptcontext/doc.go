@@ -15,7 +15,8 @@
 //   - If the saved contexts cannot be read, the current context is used only if all contexts have its cluster and
 //     user.
 //   - All entries that name one kubeconfig share its context. A new entry is refused while the current context has
-//     another cluster or user, because its author may have meant either.
+//     another cluster or user, because its author may have meant either. The same holds for an entry with a new path,
+//     if that file has the entry's earlier context too.
 //
 // Each refusal is a [*DoubtError], and ends when the entry names a context.
 package keptcontext

@@ -50,6 +50,8 @@ type state struct {
 	kept    *record // nil: no context is kept yet, or lost is set
 	lost    error   // why the saved context is not known
 	current string  // the file's current-context when it last had the kept context
+
+	elsewhere *record // while kept is nil, the record of an entry that has named another path before
 }
 
 func (f *kubeconfig) lastRead() *state {
@@ -96,7 +98,11 @@ func (e *Entry) Read(path string) (*api.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	kept, doubt := f.known().choose(k, e.name)
+	known := f.known()
+	if known.kept == nil {
+		_, known.elsewhere = f.saved.recordOfEntry(e.name)
+	}
+	kept, doubt := known.choose(k, e.name)
 	if doubt != "" {
 		return nil, &DoubtError{path, doubt}
 	}
@@ -123,10 +129,13 @@ func Load(path string) (*api.Config, error) {
 func (s state) choose(k *api.Config, entry string) (_ *record, doubt string) {
 	current := k.Contexts[k.CurrentContext]
 	switch {
-	case s.kept == nil && current == nil:
+	case s.kept == nil && (current == nil || k.CurrentContext == ""):
 		return nil, ""
 	case s.lost != nil && !isUnambiguous(k):
 		return nil, fmt.Sprintf("it has several clusters or users, and kuberelay does not know which it has used, because %v", s.lost)
+	case s.elsewhere != nil && k.Contexts[s.elsewhere.Context] != nil && !sameClusterAndUser(k.Contexts[s.elsewhere.Context], current):
+		return nil, fmt.Sprintf("its current context is %.100q, but it also has the context %.100q, which the %s has used in another file",
+			k.CurrentContext, s.elsewhere.Context, entry)
 	case s.kept == nil:
 		return recordOf(k, k.CurrentContext, []string{entry}), ""
 	}

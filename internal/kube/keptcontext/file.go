@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -27,18 +29,35 @@ type document struct {
 	Kubeconfigs map[string]*record `json:"kubeconfigs"` // by path
 }
 
-// savedContexts is the content of the files when it was first needed.
+// savedContexts is the content of the files when it could first be read.
 type savedContexts struct {
-	files []string
+	files  []string
+	former []string // see [Set.MovedFrom]
 
-	once    sync.Once
-	records map[string]*record
-	err     error
+	mu      sync.Mutex
+	done    bool               // guarded by mu
+	records map[string]*record // guarded by mu
 }
 
-func (s *savedContexts) read() (map[string]*record, error) {
-	s.once.Do(func() { s.records, s.err = readFirst(s.files) })
-	return s.records, s.err
+func (s *savedContexts) read() (_ map[string]*record, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.done {
+		s.records, err = readFirst(slices.Concat(s.files, s.former))
+		s.done = err == nil
+	}
+	return s.records, err
+}
+
+// recordOfEntry returns the record that lists an entry, and its kubeconfig's path; nil if there is none.
+func (s *savedContexts) recordOfEntry(name string) (string, *record) {
+	records, _ := s.read() // the caller has met the same error
+	for _, path := range slices.Sorted(maps.Keys(records)) {
+		if slices.Contains(records[path].Entries, name) {
+			return path, records[path]
+		}
+	}
+	return "", nil
 }
 
 // readFirst returns the records in the first of the files that exists.
@@ -47,6 +66,9 @@ func readFirst(files []string) (map[string]*record, error) {
 		content, err := readFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
+		}
+		if errors.Is(err, fs.ErrPermission) {
+			err = fmt.Errorf("%w (only root and the daemon's user can)", err)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the file of kept contexts cannot be read: %w", err)
@@ -96,7 +118,7 @@ func decode(content []byte) (map[string]*record, error) {
 	if d.Version > version {
 		return nil, fmt.Errorf("has format version %d, and this kuberelay reads up to version %d", d.Version, version)
 	}
-	if err != nil || d.Version < 1 || d.Kubeconfigs == nil {
+	if err != nil || d.Version < 1 || len(d.Kubeconfigs) == 0 {
 		return nil, errDamaged
 	}
 	for path, r := range d.Kubeconfigs {

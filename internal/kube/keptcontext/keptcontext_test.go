@@ -142,6 +142,62 @@ func TestAClusterThatWasAddedLaterIsNoReplacement(t *testing.T) {
 	h.want(restarted, "prod")
 }
 
+func TestAContextBesideWhatIsLeftOfTheKeptOneIsNoReplacement(t *testing.T) {
+	for _, added := range []string{"staging=staging/admin", "root=prod/root"} {
+		h := newHost(t, prod)
+		_, e := h.start()
+		h.write(added, prod)
+		k, err := Load(h.kubeconfig)
+		h.must(err)
+		delete(k.Contexts, "prod") // as by kubectl config delete-context, which leaves the cluster and the user
+		h.must(clientcmd.WriteToFile(*k, h.kubeconfig))
+		h.want(e, refused)
+	}
+}
+
+func TestAKubeconfigAtANewPathIsRefusedWhileItsCurrentContextLeadsElsewhere(t *testing.T) {
+	h := newHost(t, prod, staging)
+	h.start()
+	h.kubeconfig += ".moved"
+	h.write(staging, prod)
+	for range 2 {
+		_, e := h.start()
+		h.want(e, refused)
+	}
+	h.write(staging, "dev=dev/dev")
+	_, e := h.start()
+	h.want(e, "staging")
+}
+
+func TestTheContextsMoveToANewStateFile(t *testing.T) {
+	h := newHost(t, prod, staging)
+	first, _ := h.start()
+	h.write(staging, prod)
+	socket := h.state
+	h.state += ".new"
+	s, e := h.load()
+	s.MovedFrom("", socket, h.state)
+	h.want(e, "prod")
+	h.save(s)
+	if _, err := os.Stat(first.File()); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the former file is left: %v", err)
+	}
+	_, restarted := h.load()
+	h.want(restarted, "prod")
+}
+
+func TestARestoredFileEndsTheDoubt(t *testing.T) {
+	h := newHost(t, prod, staging)
+	first, _ := h.start()
+	h.write(staging, prod)
+	backup, err := os.ReadFile(first.File())
+	h.must(errors.Join(err, os.WriteFile(first.File(), nil, 0o600)))
+	_, e := h.load()
+	h.want(e, refused)
+	h.must(os.WriteFile(first.File(), backup, 0o600))
+	h.want(e, "prod")
+}
+
 func TestAReloadKeepsTheContextWithoutAFile(t *testing.T) {
 	h := newHost(t, prod, staging)
 	h.state = ""
@@ -244,6 +300,7 @@ func TestADamagedFileRefusesOnlyWhatIsDoubtful(t *testing.T) {
 		"empty":              "",
 		"cut short":          `{"version": 1, "kubeconfigs": {"secret`,
 		"no version":         `{"kubeconfigs": {}}`,
+		"an empty list":      `{"version": 1, "kubeconfigs": {}}`,
 		"no kubeconfigs":     `{"version": 1}`,
 		"a later version":    `{"version": 2, "kubeconfigs": []}`,
 		"a null record":      `{"version": 1, "kubeconfigs": {PATH: null}}`,

@@ -49,7 +49,9 @@ func (r *record) find(k *api.Config) string {
 		return ""
 	}
 	only := k.Contexts[k.CurrentContext]
-	if slices.Contains(r.OtherClusters, only.Cluster) || slices.Contains(r.OtherUsers, only.AuthInfo) {
+	besideCluster := slices.Contains(r.OtherClusters, only.Cluster) || only.Cluster != r.Cluster && k.Clusters[r.Cluster] != nil
+	besideUser := slices.Contains(r.OtherUsers, only.AuthInfo) || only.AuthInfo != r.User && k.AuthInfos[r.User] != nil
+	if besideCluster || besideUser {
 		return ""
 	}
 	return k.CurrentContext

@@ -56,6 +56,9 @@ func (w *Saver) Save(s *Set) (restored bool, err error) {
 		}
 		restored = restored || written && unchanged
 	}
+	for _, path := range s.saved.former {
+		_ = os.Remove(path) // it is read only if the others are missing
+	}
 	*w = Saver{set: s, records: records, content: content, seen: filestate.Look(s.saved.files)}
 	return restored, nil
 }
@@ -65,6 +68,11 @@ func (s *Set) encode(kept []*record) []byte {
 	records := make(map[string]*record)
 	for i, path := range s.paths {
 		if kept[i] == nil {
+			for _, e := range s.entries[path] { // a doubt about an entry's new path has to outlast a restart
+				if earlier, r := s.saved.recordOfEntry(e.name); r != nil && records[earlier] == nil {
+					records[earlier] = r
+				}
+			}
 			continue
 		}
 		r := *kept[i]

@@ -3,6 +3,7 @@ package keptcontext
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 )
@@ -25,6 +26,15 @@ func NewSet(beside ...string) *Set {
 		}
 	}
 	return s
+}
+
+// MovedFrom names the files beside which an earlier configuration may have saved the contexts. These are read if the
+// others have none, and a [Saver] deletes them.
+func (s *Set) MovedFrom(beside ...string) {
+	s.saved.former = slices.DeleteFunc(NewSet(beside...).saved.files, func(path string) bool {
+		_, err := os.Lstat(path) // a directory that this user may not enter is no doubt
+		return err != nil || slices.Contains(s.saved.files, path)
+	})
 }
 
 // Add adds an entry, such as "cluster prod", that names the kubeconfig at path.

@@ -139,13 +139,3 @@ func unmask(data []byte, key [4]byte, offset int) {
 		data[i] ^= rotated[i]
 	}
 }
-
-// appendServerFrame appends an unmasked frame with less than 64 KiB of payload.
-func appendServerFrame(b []byte, op byte, payload []byte) []byte {
-	if len(payload) <= maxControlPayload {
-		b = append(b, finalBit|op, byte(len(payload)))
-	} else {
-		b = binary.BigEndian.AppendUint16(append(b, finalBit|op, 126), uint16(len(payload)))
-	}
-	return append(b, payload...)
-}

@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+
+	"github.com/kuberelay/kuberelay/proxy/frame"
 )
 
 // closeSignal replaces the channel number in a message that closes a channel (protocol version 5 and
@@ -131,11 +133,10 @@ func (m *message) decode(text []byte) ([]byte, error) {
 // sent now. It uses close code 1000 (normal closure), because kubectl would show any other code instead of
 // the message.
 func (w *webSocketChannels) ending(message []byte) []byte {
-	const normalClosure = "\x03\xe8"
 	if w.frames.closed || w.frames.fragmented {
 		return nil
 	}
-	return appendServerFrame(w.frame(status, message), opClose, []byte(normalClosure))
+	return append(w.frame(status, message), frame.Close(frame.NormalClosure, "")...)
 }
 
 func (w *webSocketChannels) output(data []byte) []byte {
@@ -147,7 +148,7 @@ func (w *webSocketChannels) output(data []byte) []byte {
 
 func (w *webSocketChannels) frame(on channel, data []byte) []byte {
 	if w.protocol.base64 {
-		return appendServerFrame(nil, opText, base64.StdEncoding.AppendEncode([]byte{'0' + byte(on)}, data))
+		return frame.Message(true, base64.StdEncoding.AppendEncode([]byte{'0' + byte(on)}, data))
 	}
-	return appendServerFrame(nil, opBinary, append([]byte{byte(on)}, data...))
+	return frame.Message(false, append([]byte{byte(on)}, data...))
 }

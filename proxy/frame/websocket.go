@@ -15,6 +15,10 @@ type WebSocket struct {
 	got    int      // how many bytes of the header have come
 	left   uint64   // bytes of the payload still to come
 	closed bool     // a close frame has come
+
+	fragmented bool // the latest data frame is not the last one of its message
+	begins     bool // the next byte of the payload is a message's first
+	first      byte
 }
 
 // Boundary reports whether the bytes seen so far end at a frame boundary.
@@ -22,6 +26,12 @@ func (f *WebSocket) Boundary() bool { return f.got == 0 && f.left == 0 }
 
 // Closed reports whether the header of a close frame has been seen.
 func (f *WebSocket) Closed() bool { return f.closed }
+
+// InMessage reports whether the bytes seen so far end inside a frame, or between the fragments of a message.
+func (f *WebSocket) InMessage() bool { return f.fragmented || !f.Boundary() }
+
+// FirstByte returns the first byte of the latest message that has one, as the server has sent it.
+func (f *WebSocket) FirstByte() byte { return f.first }
 
 // Step consumes the next bytes of the connection up to the end of a frame, and returns their number.
 func (f *WebSocket) Step(p []byte) (n int) {
@@ -31,14 +41,28 @@ func (f *WebSocket) Step(p []byte) (n int) {
 		n += copied
 		if f.got >= 2 && f.got == f.size() {
 			f.left = f.payload()
-			f.closed = f.closed || f.header[0] == closeFrame
+			f.noteKind(f.header[0])
 			f.got = 0
 			break
 		}
 	}
 	payload := min(f.left, uint64(len(p)-n))
+	if f.begins && payload > 0 {
+		f.first = p[n]
+		f.begins = false
+	}
 	f.left -= payload
 	return n + int(payload)
+}
+
+// noteKind takes the first byte of a frame.
+func (f *WebSocket) noteKind(b byte) {
+	opcode := b & 0xf
+	f.closed = f.closed || b == closeFrame
+	f.begins = opcode == textOpcode || opcode == binaryOpcode
+	if opcode <= binaryOpcode {
+		f.fragmented = b&finalBit == 0
+	}
 }
 
 // size is the length of the header, as far as it is known yet.
@@ -71,11 +95,30 @@ func (f *WebSocket) payload() uint64 {
 	}
 }
 
-// closeFrame is the first byte of a close frame.
-const closeFrame = 0x88
+// The parts of a frame's first byte.
+const (
+	finalBit     = 0x80
+	textOpcode   = 1
+	binaryOpcode = 2
+	closeFrame   = finalBit | 8
+)
+
+// Message returns a server's frame with a whole message of less than 64 KiB, which is text or binary.
+func Message(text bool, payload []byte) []byte {
+	b := []byte{finalBit | binaryOpcode, byte(len(payload))}
+	if text {
+		b[0] = finalBit | textOpcode
+	}
+	if len(payload) > 125 {
+		b[1] = 126
+		b = binary.BigEndian.AppendUint16(b, uint16(len(payload)))
+	}
+	return append(b, payload...)
+}
 
 // Close codes (RFC 6455, section 7.4.1).
 const (
+	NormalClosure   = 1000
 	PolicyViolation = 1008 // the connection is no longer allowed
 	InternalError   = 1011 // the connection cannot be served any longer
 )

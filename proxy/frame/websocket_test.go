@@ -100,3 +100,38 @@ func FuzzWebSocket(f *testing.F) {
 		}
 	})
 }
+
+func TestAMessageIsOneFrame(t *testing.T) {
+	for size, header := range map[int]string{1: "\x82\x01", 125: "\x82\x7d", 126: "\x82\x7e\x00\x7e"} {
+		payload := strings.Repeat("x", size)
+		if got := string(Message(false, []byte(payload))); got != header+payload {
+			t.Errorf("%d bytes: got %q", size, got)
+		}
+	}
+	if got := string(Message(true, []byte("a"))); got != "\x81\x01a" {
+		t.Errorf("text: got %q", got)
+	}
+}
+
+func TestWhatIsKnownOfTheLatestMessage(t *testing.T) {
+	type known struct {
+		first             byte
+		inMessage, closed bool
+	}
+	for sent, want := range map[string]known{
+		"\x82\x02ab":                  {first: 'a'},
+		"\x82\x02ab\x81\x01":          {first: 'a', inMessage: true},
+		"\x82\x02ab\x89\x01p":         {first: 'a'},
+		"\x02\x01a\x89\x00":           {first: 'a', inMessage: true},
+		"\x02\x01a\x80\x01b":          {first: 'a'},
+		"\x82\x01a\x81\x01b\x88\x01c": {first: 'b', closed: true},
+	} {
+		var f WebSocket
+		for i := range len(sent) {
+			f.Step([]byte{sent[i]})
+		}
+		if got := (known{f.FirstByte(), f.InMessage(), f.Closed()}); got != want {
+			t.Errorf("%q: got %+v, want %+v", sent, got, want)
+		}
+	}
+}

@@ -52,8 +52,8 @@ func expireOpenStreams(t *testing.T, valid time.Duration) bool {
 		})
 	}
 	tunnel.Expect(testdaemon.Greeting)
-	if rest := tunnel.Rest(); !strings.HasPrefix(rest, "\x88") || !strings.Contains(rest, "\x03\xf0") || time.Now().Before(until) {
-		t.Errorf("the tunnel ended %v after the expiry with %q, want a close frame with 1008", time.Since(until), rest)
+	if rest := tunnel.Rest(); !testdaemon.IsReason(rest) || time.Now().Before(until) {
+		t.Errorf("the tunnel ended %v after the expiry with %q, want the reason", time.Since(until), rest)
 	}
 	ends.Wait()
 	alice.Tunnel.Echoes()

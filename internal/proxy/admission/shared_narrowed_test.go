@@ -1,7 +1,6 @@
 package admission_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth"
@@ -24,8 +23,8 @@ func TestSharedChangedGrantEndsStreamsThatImpersonateTheirOwnUser(t *testing.T) 
 			r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 			tunnel := r.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket+"\nImpersonate-User: alice\nImpersonate-Group: dev")
 			r.Reload(func(cfg *config.Configuration) { edit(&testdaemon.ClientOf(cfg, "alice").Grants[0]) })
-			if rest := tunnel.Rest(); !strings.HasPrefix(rest, "\x88") {
-				t.Errorf("before the tunnel's end came %q, want a close frame", rest)
+			if rest := tunnel.Rest(); !testdaemon.IsReason(rest) {
+				t.Errorf("before the tunnel's end came %q, want the reason", rest)
 			}
 			r.AwaitCut("policy", map[string]int{"alice": 1})
 		})
@@ -52,8 +51,8 @@ func TestAStreamThatImpersonatesAnotherUserEndsWithThatPermission(t *testing.T) 
 			exec("\nImpersonate-User: auditor")
 			deployer := exec("\nImpersonate-User: deployer\nImpersonate-Group: ops")
 			r.Reload(func(cfg *config.Configuration) { testdaemon.ClientOf(cfg, "alice").AllowImpersonation = left })
-			if rest := deployer.Rest(); !strings.HasPrefix(rest, "\x88") {
-				t.Errorf("before the tunnel's end came %q, want a close frame", rest)
+			if rest := deployer.Rest(); !testdaemon.IsReason(rest) {
+				t.Errorf("before the tunnel's end came %q, want the reason", rest)
 			}
 			r.AwaitCut("policy", map[string]int{"alice": 1})
 			r.Await("the auditor's session alone is open", func() bool { return r.OpenOf("alice") == 1 })

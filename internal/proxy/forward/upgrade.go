@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
@@ -69,12 +70,16 @@ func (r reply) tunnel(tap Tap) {
 	r.Observer.Answered()
 	silence.KeepAlive(server, r.Listener.KeepAlive)
 
+	// The protocol also shows an exec below a path that kuberelay does not know, such as a gateway's.
+	hasStatus := !r.WebSocket() && errorstream.HasStatus(r.attempt.resp.Header)
+	end := ending{client: client, tap: tap, exec: r.isExec() || hasStatus}
+
 	// Cancelling the attempt ends the tunnel. Reading from the API server stops first, so that the
 	// last frame to the client is known before the client is sent the reason.
 	interrupted := make(chan struct{})
 	stop := tunnelEndGuard.OnDone(ctx, func() {
 		_ = client.SetWriteDeadline(time.Now().Add(tunnelCloseTimeout)) // an error means that it is closed already
-		if !r.isExec() || server.SetReadDeadline(time.Now()) != nil {
+		if !end.exec || server.SetReadDeadline(time.Now()) != nil {
 			server.Close()
 		}
 	}, func() { close(interrupted) })
@@ -86,15 +91,19 @@ func (r reply) tunnel(tap Tap) {
 	}
 	down := direction{dst: client, src: server, findsError: r.isWebSocketExec()}
 	up := direction{dst: &untilClosed{server: server}, src: buffered.Reader}
-	end := ending{client: client, tap: tap, exec: r.isExec()}
 	switch {
+	case hasStatus:
+		up.dst, end.errorStream = errorstream.Follow(up.dst, client)
+		down.frames = new(frame.SPDY)
+	case r.isWebSocketExec() && !r.asksFor("tty"):
+		end.errorStream = errorstream.FollowWebSocket(client, r.attempt.resp.Header, r.asksFor("stderr"))
+		down.frames = new(frame.WebSocket)
 	case r.WebSocket():
 		end.webSocket = new(frame.WebSocket)
 		down.frames = end.webSocket
-	case end.exec && errorstream.HasStatus(r.attempt.resp.Header):
-		up.dst, end.errorStream = errorstream.Follow(up.dst, client) // behind the tap, which must not record its frames
+	}
+	if end.errorStream != nil { // behind the tap, which must not record its frames
 		down.dst = end.errorStream
-		down.frames = new(frame.SPDY)
 	}
 	if tap != nil {
 		up.src, down.dst = tap.Join(up.src, down.dst)
@@ -150,6 +159,14 @@ func (r reply) tunnel(tap Tap) {
 // isExec reports whether the request is for an exec or attach session.
 func (r *Request) isExec() bool {
 	return r.Target.Subresource == "exec" || r.Target.Subresource == "attach"
+}
+
+// asksFor reports whether a boolean parameter of an exec is true, as the API server reads it.
+func (r *Request) asksFor(option string) bool {
+	var asks bool
+	values := r.HTTP.URL.Query()[option]
+	_ = runtime.Convert_Slice_string_To_bool(&values, &asks, nil) // it never fails
+	return asks
 }
 
 // tunnelCloseTimeout bounds each wait of a tunnel that kuberelay ends: for its last write, for the rest

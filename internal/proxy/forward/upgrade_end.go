@@ -23,7 +23,13 @@ type ending struct {
 	// Each of these may be nil.
 	tap         Tap
 	webSocket   *frame.WebSocket // the server's frames
-	errorStream *errorstream.Stream
+	errorStream errorStream
+}
+
+// errorStream is the writer for the server's bytes in an exec session, and can make that session fail.
+type errorStream interface {
+	io.Writer
+	Fail(cause error) bool
 }
 
 // sendCloseReason tells the client why kuberelay ends its tunnel. It reports whether a reason may be on its way.
@@ -42,8 +48,9 @@ func (e *ending) reportLostServer() {
 	}
 }
 
-// send uses an exec session's error stream if possible. Otherwise it sends a WebSocket close frame. It sends nothing
-// inside another frame, or after the server's own end of the session.
+// send uses an exec session's error stream if possible. Otherwise it sends a WebSocket close frame, as for a
+// terminal, which has no stderr for the reason. It sends nothing inside another frame, or after the server's own
+// end of the session.
 func (e *ending) send(cause error) bool {
 	switch {
 	case e.errorStream != nil:

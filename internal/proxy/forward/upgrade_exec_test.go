@@ -22,6 +22,7 @@ import (
 // execProtocol has the bytes of an exec session in one protocol.
 type execProtocol struct {
 	name, offer   string
+	target        string
 	opens, reply  string // the first bytes of the client and of the server
 	added         string // what kuberelay sends after the reply
 	row, finished string
@@ -40,11 +41,11 @@ func execProtocols() (webSocket, overSPDY execProtocol) {
 		return &spdy.SynStreamFrame{StreamId: id, Headers: http.Header{"streamType": {kind}}}
 	}
 	webSocket = execProtocol{
-		name: "WebSocket", offer: testdaemon.WebSocket + "\nSec-WebSocket-Protocol: v5.channel.k8s.io",
+		name: "WebSocket", target: testdaemon.PodExec + "?stderr=true", offer: testdaemon.WebSocket + "\nSec-WebSocket-Protocol: v5.channel.k8s.io",
 		reply: "\x82\x01\x01", row: "\x82\x0b\x01a long row", finished: "\x82\x03\x03{}\x88\x02\x03\xe8",
 	}
 	return webSocket, execProtocol{
-		name: "SPDY", offer: testdaemon.SPDY,
+		name: "SPDY", target: testdaemon.PodExec, offer: testdaemon.SPDY,
 		opens:    framed(open(1, "error"), open(3, "stdout")),
 		reply:    framed(&spdy.SynReplyFrame{StreamId: 1}),
 		added:    framed(&spdy.DataFrame{StreamId: 1, Data: []byte(" ")}),
@@ -69,7 +70,8 @@ func startExec(t *testing.T, p execProtocol, recorded bool) execSession {
 		}
 	})
 	servers := make(chan net.Conn, 1)
-	r.Handle("GET "+testdaemon.PodExec, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+	path, _, _ := strings.Cut(p.target, "?")
+	r.Handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		conn, in, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			t.Error(err)
@@ -82,7 +84,7 @@ func startExec(t *testing.T, p execProtocol, recorded bool) execSession {
 		io.Copy(io.Discard, in)
 	}))
 	client := r.Connect("proxy")
-	client.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken) + p.offer))
+	client.Send(testdaemon.Lines("GET " + p.target + " HTTP/1.1\nHost: localhost" + testdaemon.Bearer(testdaemon.AliceToken) + p.offer))
 	if got := client.Receive("GET"); got.Code != http.StatusSwitchingProtocols {
 		t.Fatalf("upgrade: %d %s", got.Code, got.Body)
 	}
@@ -93,10 +95,14 @@ func startExec(t *testing.T, p execProtocol, recorded bool) execSession {
 	return s
 }
 
+const terminalProtocol = "WebSocket with a terminal"
+
 // eachExec runs a test over both protocols, with and without a recording.
 func eachExec(t *testing.T, name string, test func(*testing.T, execProtocol, execSession)) {
 	webSocket, overSPDY := execProtocols()
-	for _, p := range []execProtocol{webSocket, overSPDY} {
+	terminal := webSocket
+	terminal.name, terminal.target = terminalProtocol, testdaemon.PodExec+"?tty=1"
+	for _, p := range []execProtocol{webSocket, terminal, overSPDY} {
 		for _, recorded := range []bool{false, true} {
 			testnet.Run(t, fmt.Sprintf("%s over %s, recorded %t", name, p.name, recorded), func(t *testing.T) {
 				test(t, p, startExec(t, p, recorded))
@@ -116,12 +122,16 @@ func TestACutExecIsToldWhy(t *testing.T) {
 			s.Daemon.Stop(ctx)
 		},
 	} {
-		eachExec(t, why, func(t *testing.T, _ execProtocol, s execSession) {
+		eachExec(t, why, func(t *testing.T, p execProtocol, s execSession) {
 			cut(s)
 			rest := s.client.Rest()
 			abnormalClose := strings.HasPrefix(rest, "\x88") && !strings.Contains(rest, "\x03\xe8")
 			if !strings.Contains(rest, why) || !abnormalClose && !strings.Contains(rest, `"status":"Failure"`) {
 				t.Errorf("the client got %q, want a failure with the reason", rest)
+			}
+			// The Python client would take a close frame for the end of the output.
+			if p.name == "WebSocket" && (!strings.Contains(rest, "\x02kuberelay has ended the exec session: "+why) || !strings.HasSuffix(rest, "}")) {
+				t.Errorf("the client got %q, want the reason on stderr too, and no close frame", rest)
 			}
 		})
 	}
@@ -136,6 +146,13 @@ func TestAFinishedExecGetsNoReason(t *testing.T) {
 			t.Errorf("the client got %q, want %q", rest, p.finished)
 		}
 	})
+}
+
+func TestAnExecOverSPDYBelowAnotherPathGetsTheSpace(t *testing.T) {
+	t.Parallel()
+	_, p := execProtocols()
+	p.target = "/api/v1/namespaces/team-a/services/inner/proxy" + testdaemon.PodExec
+	testnet.Test(t, func(t *testing.T) { startExec(t, p, false) }) // which expects it
 }
 
 // Bulk output is nearly always in the middle of a frame.

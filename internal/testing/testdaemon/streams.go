@@ -41,9 +41,14 @@ func (o OpenStreams) WantEnd() {
 	o.Watch.WantEnd()
 	rest := o.Tunnel.Rest()
 	o.Watch.t.Logf("both had ended %v later", time.Since(begun))
-	if !strings.HasPrefix(rest, "\x88") || !strings.Contains(rest, "\x03\xf0") {
-		o.Watch.t.Errorf("before the tunnel's end came %q, want a close frame with 1008", rest)
+	if !IsReason(rest) {
+		o.Watch.t.Errorf("before the tunnel's end came %q, want the reason", rest)
 	}
+}
+
+// IsReason reports whether the last bytes of an exec session over WebSocket are kuberelay's reason for ending it.
+func IsReason(rest string) bool {
+	return strings.HasPrefix(rest, "\x82") && strings.Contains(rest, "\x03kuberelay has ended the exec session: ")
 }
 
 // Watch opens a watch with a token and waits until it has begun. The query is added to the watch's:

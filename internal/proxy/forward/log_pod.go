@@ -19,23 +19,23 @@ func PodPath(logPath string) string {
 }
 
 // Pod reads the pod of a log from the current attempt's API server, with the log's identity, and
-// decodes it into pod. It returns false if the client may not get the pod, or if the pod is gone.
+// decodes it into pod. It returns false if the server refuses that, or if the pod is gone. The error is
+// [ErrRetryAfter] if the client is throttled.
 func (s *Source) Pod(pod any, timeout time.Duration) (bool, error) {
 	x := &s.x
-	if !x.Permit.AllowsPod() {
-		return false, nil
-	}
 	ctx, cancel := context.WithTimeout(x.attempt.ctx, timeout)
 	defer cancel()
 	u := x.attempt.Value()
 	request := x.newSideGet(PodPath(x.EscapedPath))
 	request.Header["Accept"] = []string{"application/json"}
-	resp, err := x.Cluster.sendOwn(ctx, x.Account.Claim, u, x.Sender.Connections(u), request)
+	resp, err := x.Cluster.sendBesideLog(ctx, x.Account.Claim, u, x.Sender.Connections(u), request)
 	if err != nil {
 		return false, err
 	}
 	defer resp.Body.Close()
 	switch {
+	case resp.StatusCode == http.StatusTooManyRequests:
+		return false, ErrRetryAfter
 	case Transient(resp.StatusCode):
 		return false, fmt.Errorf("get the pod of a log: HTTP %d", resp.StatusCode)
 	case resp.StatusCode != http.StatusOK:

@@ -20,7 +20,7 @@ import (
 // client that got it. [Account.Claim] identifies that client. A nil claim means the kubeconfig's user.
 
 // ErrRetryAfter means that kuberelay did not send one of its own requests, because the upstream is
-// paused.
+// paused, or that the upstream has throttled the request.
 var ErrRetryAfter = errors.New("the server has answered with Retry-After, and that time has not passed")
 
 // RetryAfter returns how long a 429 or 503 asks the client to wait, or 0 for other responses. Like
@@ -85,4 +85,16 @@ func (c *Cluster) sendOwn(
 		c.noteRetryAfter(u.ID, client, resp)
 	}
 	return resp, err
+}
+
+// sendBesideLog is like sendOwn for a request that accompanies a followed log. As with the log itself, a
+// Retry-After pauses nothing. It may come from the node, or from a host's limit for this one client.
+func (c *Cluster) sendBesideLog(
+	ctx context.Context, client *balancer.Claim, u *upstream.Upstream, conns *upstream.Connections,
+	r *httpclient.Request,
+) (*http.Response, error) {
+	if c.Pool.PausedFor(u.ID, client) {
+		return nil, ErrRetryAfter
+	}
+	return conns.Do(ctx, r)
 }

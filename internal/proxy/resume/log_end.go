@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // A client must see a clean end of a log only if the container has terminated. But an API server also ends
 // the response cleanly when it loses the kubelet. So after each clean end, the last lines are requested
-// again: see [stream.Log.EndQuery]. That response can lose the kubelet too, so the request is repeated while the
-// pod's status says that the container is running.
+// again: see [stream.Log.EndQuery]. That response can lose the kubelet too, so the log stays open while the
+// pod's status says that the container is running, and the request is then repeated.
 
 const (
 	// eofTimeout bounds the wait for EOF on a terminated container's log. If it expires, the log is resumed,
@@ -29,9 +30,13 @@ const (
 	// statusTimeout bounds the wait for the pod's status, which stays "running" if the node cannot report, or
 	// does not follow logs.
 	statusTimeout = 5 * time.Second
-	// minStatusPause is the shortest pause between two checks meanwhile. Later pauses take an eighth of the time
-	// so far, so that a log ends soon after the status changes, and a stale status costs at most 31 checks.
-	minStatusPause = 50 * time.Millisecond
+	// statusLag is how long the status of a terminated container may normally say "running". Only after that time
+	// are the last lines requested along with each read of the pod.
+	statusLag = 2 * time.Second
+	// minStatusPause and maxStatusPause bound the pause between two reads of the pod. They keep the requests few,
+	// since many logs may end at once, and each request counts towards the client's rate limit.
+	minStatusPause = 260 * time.Millisecond
+	maxStatusPause = 500 * time.Millisecond
 )
 
 var (
@@ -65,6 +70,8 @@ type ending uint8
 const (
 	// notEnded means that the container is running, or that the client may lack lines.
 	notEnded ending = iota
+	// unchecked means that the request for the last lines has failed.
+	unchecked
 	// seemsEnded means that the client has the last lines of the current instance, and that their response has
 	// ended. It also ends if the kubelet is lost.
 	seemsEnded
@@ -75,41 +82,88 @@ const (
 // logComplete reports whether the container has terminated and the client has all of its log.
 func (s *Stream) logComplete(log *followedLog) bool {
 	began := time.Now()
+	if !s.client.renew() {
+		return false
+	}
+	if end := log.checkEnd(); end != seemsEnded {
+		return end == hasEnded
+	}
 	// A kuberelay that follows the log through this one waits for the status itself. Its checks must end at once.
 	clientChecks := s.client.isKuberelay() && log.HasStamps()
-	for s.client.renew() {
-		end := log.checkEnd()
-		if end != seemsEnded {
-			return end == hasEnded
-		}
-		left := statusTimeout - time.Since(began)
-		if clientChecks || left <= 0 || !log.mayBeRunning(left) {
-			return true
-		}
-		waited := time.Since(began)
-		pause := min(max(minStatusPause, waited/8), statusTimeout-waited)
-		if !sleep(s.client.HTTP.Context(), pause) {
-			break
-		}
-	}
-	return false
-}
-
-// mayBeRunning reports whether the pod's status says that the container is running, or the API server fails to
-// tell. It is false if the client may not get the pod.
-func (l *followedLog) mayBeRunning(timeout time.Duration) bool {
-	var p pod
-	if _, err := l.source.Pod(&p, timeout); err != nil {
+	if clientChecks || !s.client.Permit.AllowsPod() {
 		return true
 	}
-	c, _ := p.container(l.container)
-	return c.State.Running != nil
+	return s.awaitStatus(log, began)
+}
+
+// awaitStatus is logComplete for a log that has seemed to end at the given time.
+func (s *Stream) awaitStatus(log *followedLog, began time.Time) bool {
+	deadline := began.Add(statusTimeout)
+	status := log.readStatus(deadline)
+	for status == instanceRunning && time.Now().Before(deadline) {
+		pause := min(max(minStatusPause, time.Since(began)), maxStatusPause, time.Until(deadline))
+		if !sleep(s.client.HTTP.Context(), pause) {
+			return false
+		}
+		status = log.readStatus(deadline)
+		switch {
+		case status == instanceRunning && time.Since(began) < statusLag:
+			continue
+		case status == instanceReplaced && log.Unmarked():
+			return true // without a line, a check could not tell the instances apart
+		case !s.client.renew():
+			return false
+		}
+		switch log.checkEnd() {
+		case hasEnded:
+			return true
+		case unchecked:
+			return status != instanceRunning
+		case notEnded:
+			return false
+		case seemsEnded:
+		}
+	}
+	return true
+}
+
+// instanceStatus is what a pod's status says of the container instance that the client follows.
+type instanceStatus uint8
+
+const (
+	// instanceRunning also stands for an API server that fails to tell.
+	instanceRunning instanceStatus = iota
+	// instanceStopped also stands for a client that is throttled, or may not get the pod.
+	instanceStopped
+	// instanceReplaced means that a later instance has started.
+	instanceReplaced
+)
+
+func (l *followedLog) readStatus(deadline time.Time) instanceStatus {
+	timeout := time.Until(deadline)
+	if timeout <= 0 {
+		return instanceRunning
+	}
+	var p pod
+	if _, err := l.source.Pod(&p, timeout); err != nil && !errors.Is(err, forward.ErrRetryAfter) {
+		return instanceRunning
+	}
+	c, found := p.container(l.container)
+	previous, known := p.instanceAt(l.began, l.container)
+	switch {
+	case found && (previous || !known):
+		return instanceReplaced
+	case c.State.Running != nil:
+		return instanceRunning
+	}
+	return instanceStopped
 }
 
 // checkEnd requests the last lines. The container may have restarted since, so its previous instance is checked
 // too.
 func (l *followedLog) checkEnd() ending {
 	inconclusive := l.inconclusive
+	end := unchecked
 	for _, previous := range []bool{false, true} {
 		query, ok := l.EndQuery(time.Now(), previous)
 		if !ok || l.source.Reopen(query) != nil {
@@ -135,8 +189,9 @@ func (l *followedLog) checkEnd() ending {
 			return seemsEnded
 		}
 		l.inconclusive = inconclusive + 1
+		end = notEnded
 	}
-	return notEnded
+	return end
 }
 
 // readLastLines reads and closes the current response. Any error but errTooLong means that the

@@ -291,7 +291,7 @@ func TestAFinishedLogWaitsForThePodsStatusOnlyBriefly(t *testing.T) {
 			if took := time.Since(began); err != nil || string(got) != "a\n" || took < tc.least || took > tc.most {
 				t.Errorf("the client got %q, %v after %v", got, err, took)
 			}
-			if asked := len(s.Servers[0].Requests("GET /api/v1/namespaces/default/pods/p*")); asked > 63 {
+			if asked := len(s.Servers[0].Requests("GET /api/v1/namespaces/default/pods/p*")); asked > 21 {
 				t.Errorf("%d requests", asked)
 			}
 		})

@@ -77,12 +77,11 @@ func NewLog(rawQuery string) *Log {
 // because a line might be lost or repeated.
 func (l *Log) Query(now time.Time) (string, bool) {
 	switch {
+	case l.plain && l.heads.wasEmpty: // all lines are due
+		return rewrite(l.query, []string{"tailLines", "sinceSeconds"}), !l.opaque
 	case l.plain:
 		fixedStart := !l.tail && !l.relative
-		selectsSameLines := fixedStart || now.Sub(l.start) < relativeQueryAge
-		if !selectsSameLines && l.heads.wasEmpty { // all lines are due
-			return rewrite(l.query, []string{"tailLines", "sinceSeconds"}), !l.opaque
-		}
+		selectsSameLines := fixedStart || l.heads.repeats || now.Sub(l.start) < relativeQueryAge
 		return l.query, !l.opaque && selectsSameLines
 	case !l.responded:
 		l.start = now
@@ -179,11 +178,6 @@ func (l *Log) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 
 // take processes a line, or the next piece of a line, and returns the bytes that the client gets.
 func (l *Log) take(text []byte) ([]byte, error) {
-	if l.heads.plain != nil {
-		if err := l.compareHeads(l.heads.plain, text); err != nil {
-			return nil, err
-		}
-	}
 	if l.opaque {
 		return text, nil
 	}
@@ -221,11 +215,13 @@ func (l *Log) take(text []byte) ([]byte, error) {
 // the rest of a line in this way, if the line was written in parts and the requested time falls
 // between the parts. Any other such line is an error message, or does not come from a kubelet.
 func (l *Log) unstamped(line []byte) error {
+	hasTime := l.relative || !l.since.IsZero()
+	isRest := hasTime && l.heads.kubelet
 	switch {
-	case l.lines == 0 && !l.heads.kubelet && startsWithDate(line) && l.Plain():
-		// The heads could not be compared, and the line may have a time stamp in an unknown format.
+	case l.lines == 0 && !isRest && startsWithDate(line) && l.Plain():
+		// The line may have a time stamp in a format that the heads have not shown.
 		return ErrPlain
-	case l.lines > 0, !l.relative && l.since.IsZero():
+	case l.lines > 0, !hasTime:
 		l.opaque = true
 	}
 	return nil

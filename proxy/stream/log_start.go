@@ -40,6 +40,7 @@ func (l *Log) PrecedingQuery() (string, bool) {
 
 // Preceding takes the complete response to [Log.PrecedingQuery].
 func (l *Log) Preceding(body []byte, now time.Time) {
+	l.heads.wasEmpty = len(body) == 0
 	b := &l.begin
 	since := l.since
 	if b.window > 0 {

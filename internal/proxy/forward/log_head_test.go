@@ -1,13 +1,16 @@
 package forward_test
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -50,6 +53,41 @@ func TestTheHeadsOfALogAreReadWithTheLogsIdentity(t *testing.T) {
 			if got := source.Heads([]string{"lines", query}); got != nil {
 				t.Errorf("a head that %s: %q", query, got)
 			}
+		}
+	})
+}
+
+// hangingPlugin is a credential whose renewal takes a minute.
+type hangingPlugin struct{ forward.Credentials }
+
+func (p hangingPlugin) Lease(ctx context.Context) (*auth.Lease, error) {
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(time.Minute):
+		return p.Credentials.Lease(ctx)
+	}
+}
+
+func TestTheHeadsOfALogDoNotWaitLongForACredential(t *testing.T) {
+	t.Parallel()
+	testnet.Test(t, func(t *testing.T) {
+		const path = "/api/v1/namespaces/x/pods/p/log"
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle(path, fakeapi.Text(http.StatusOK, "a\n"))
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?follow=true", nil)
+		gates := testdaemon.Gates(s.Cluster, &admission.Registry{}, unobserved{})
+		source := forward.NewSource(&gates.Admit(httptest.NewRecorder(), r).Request)
+		defer source.Close()
+		if f := source.Open("follow=true", nil); f != nil {
+			t.Fatalf("%+v", f)
+		}
+		defer source.Reject()
+		s.Cluster.Credentials = hangingPlugin{s.Cluster.Credentials}
+		began := time.Now()
+		got := source.Heads([]string{"limitBytes=64"})
+		if took := time.Since(began); got != nil || took > 1100*time.Millisecond {
+			t.Errorf("%q after %v", got, took)
 		}
 	})
 }

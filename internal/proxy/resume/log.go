@@ -16,6 +16,7 @@ type followedLog struct {
 	source       *forward.Source
 	container    string      // as the client has named it; empty for the pod's first container
 	began        time.Time   // by the API server's clock
+	preceding    []byte      // the head of the lines that precede the client's log, if those were read
 	replay       *time.Timer // runs while lines are being replayed
 	inconclusive int         // how many checks by checkEnd have been inconclusive since the last new byte
 }

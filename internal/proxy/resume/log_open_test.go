@@ -4,10 +4,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 
@@ -57,7 +61,7 @@ func TestALogHasTheSameBytesOnEveryKindOfNode(t *testing.T) {
 
 func TestTheHeadOfALogTakesNoExtraRoundTrip(t *testing.T) {
 	t.Parallel()
-	for query, wantRequests := range map[string]int{"": 2, "&tailLines=5": 3, "&timestamps=true": 1} {
+	for query, wantRequests := range map[string]int{"": 2, "&tailLines=5": 2, "&timestamps=true": 1} {
 		testnet.Run(t, query, func(t *testing.T) {
 			n, s := newNode(t)
 			n.change(func(l *life) { l.write("a") })
@@ -95,6 +99,120 @@ func TestALogWhoseHeadCannotBeReadCountsAsAKubelets(t *testing.T) {
 			s.Read(log, "b\n")
 			if asked := len(s.Servers[0].Requests(podLog + "?limitBytes=*")); asked != 1 {
 				t.Errorf("the head was requested %d times, want 1", asked)
+			}
+		})
+	}
+}
+
+func TestALogIsRequestedBeforeItsHead(t *testing.T) {
+	t.Parallel()
+	testnet.Test(t, func(t *testing.T) {
+		n, s := newNode(t)
+		n.change(func(l *life) { l.write("a") })
+		var mu sync.Mutex
+		arrived := map[bool]time.Time{} // by whether the request follows the log
+		s.Servers[0].Handle("GET "+podLog, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			arrived[r.URL.Query().Has("follow")] = time.Now()
+			mu.Unlock()
+			time.Sleep(time.Second)
+			n.serveLog(w, r)
+		}))
+		s.Read(s.Open(podLog+"?follow=true"), "a\n")
+		mu.Lock()
+		defer mu.Unlock()
+		if later := arrived[false].Sub(arrived[true]); later <= 0 || later > 50*time.Millisecond {
+			t.Errorf("the head was requested %v after the log", later)
+		}
+	})
+}
+
+func TestALogThatIsRefusedAtOnceCostsNoHead(t *testing.T) {
+	t.Parallel()
+	testnet.Test(t, func(t *testing.T) {
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle("GET "+podLog, fakeapi.Text(http.StatusForbidden, ""))
+		resp, err := s.Client.Get(s.URL + podLog + "?follow=true")
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		time.Sleep(time.Second)
+		if asked := len(s.Servers[0].Requests(podLog)); resp.StatusCode != http.StatusForbidden || asked != 1 {
+			t.Errorf("HTTP %d after %d requests", resp.StatusCode, asked)
+		}
+	})
+}
+
+func TestAThrottledHeadPausesNoUpstream(t *testing.T) {
+	t.Parallel()
+	testnet.Test(t, func(t *testing.T) {
+		n, s := newNode(t)
+		n.change(func(l *life) { l.write("a") })
+		s.Servers[0].Handle("GET "+podLog+"?limitBytes=*", throttled())
+		s.Read(s.Open(podLog+"?follow=true"), "a\n")
+		if s.Cluster.Pool.PausedFor(s.Servers[0].Addr, nil) {
+			t.Error("the upstream is paused")
+		}
+	})
+}
+
+func TestAVirtualNodeThatFollowsOnlyNewLinesLosesNone(t *testing.T) {
+	t.Parallel()
+	for name, stamp := range map[string]func(string) string{
+		"no stamps":    func(string) string { return "" },
+		"another form": func(kubelets string) string { return "[" + kubelets[17:19] + "] " },
+	} {
+		testnet.Run(t, name, func(t *testing.T) {
+			n, s := newNode(t)
+			n.stamp = stamp
+			n.change(func(l *life) { l.write("old") })
+			s.Servers[0].Handle("GET "+podLog+"?follow=*", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				r.URL.RawQuery += "&tailLines=0"
+				n.serveLog(w, r)
+			}))
+			log := s.Open(podLog + "?follow=true")
+			for _, line := range []string{"one", "two"} {
+				time.Sleep(time.Second)
+				n.change(func(l *life) { l.write(line); l.ended = line == "two" })
+			}
+			want := stamp("2000-01-01T00:00:02") + "one\n" + stamp("2000-01-01T00:00:04") + "two\n"
+			if got, err := io.ReadAll(log); err != nil || string(got) != want {
+				t.Errorf("the client got %q, %v", got, err)
+			}
+		})
+	}
+}
+
+func TestAVirtualNodesEmptyLogKeepsAnEarlyFirstLine(t *testing.T) {
+	t.Parallel()
+	testnet.Test(t, func(t *testing.T) {
+		n, s := newNode(t)
+		n.stamp = func(string) string { return "12:00 " }
+		log := s.Open(podLog + "?follow=true&tailLines=0")
+		time.Sleep(time.Second)
+		n.change(func(l *life) { l.write("one"); l.ended = true })
+		if got, err := io.ReadAll(log); err != nil || string(got) != "one\n" {
+			t.Errorf("the client got %q, %v", got, err)
+		}
+	})
+}
+
+func TestAKubeletsLogCostsOneHead(t *testing.T) {
+	t.Parallel()
+	for _, query := range []string{"", "&tailLines=0", "&tailLines=1", "&sinceSeconds=7200"} {
+		testnet.Run(t, query, func(t *testing.T) {
+			n, s := newNode(t)
+			n.change(func(l *life) { l.write("a", "b") })
+			log := s.Open(podLog + "?follow=true" + query)
+			time.Sleep(time.Second)
+			n.change(func(l *life) { l.write("c"); l.ended = true })
+			_, err := io.ReadAll(log)
+			heads := slices.DeleteFunc(s.Servers[0].Requests(podLog), func(r fakeapi.Request) bool {
+				return !strings.Contains(r.Target, "limitBytes")
+			})
+			if err != nil || len(heads) != 1 {
+				t.Errorf("%d heads, %v", len(heads), err)
 			}
 		})
 	}

@@ -196,7 +196,7 @@ func (r *reader) passFrames(buf *frameBuffer) (over bool, _ error) {
 func (r *reader) pass(p []byte, flush bool) (rest int, _ error) {
 	log := r.log()
 	if log != nil && len(p) > 0 {
-		if err := log.readHeads(); err != nil {
+		if err := log.readHeads(p); err != nil {
 			return 0, err
 		}
 	}

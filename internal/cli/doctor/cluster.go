@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -94,7 +95,11 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	f := &findings{of: ClusterHeading(c.Name)}
 	k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.Connection.Load, Files: c.Connection.Files, Name: c.Name})
 	if err != nil {
-		f.fail("kubeconfig", "correct it: kubectl config view shows how kubectl reads it", "%v", err)
+		remedy := "correct it: kubectl config view shows how kubectl reads it"
+		if errors.As(err, new(*keptcontext.DoubtError)) {
+			remedy = "restore what is missing or damaged, or " + keptcontext.Remedy
+		}
+		f.fail("kubeconfig", remedy, "%v", err)
 		return f.list, nil
 	}
 	s := &clusterState{

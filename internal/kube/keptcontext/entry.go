@@ -141,8 +141,9 @@ func (s state) choose(k *api.Config, entry string) (_ *record, doubt string) {
 	}
 	name := s.kept.find(k)
 	if name == "" {
-		return nil, fmt.Sprintf("it no longer has the context %.100q, which kuberelay has used, and its current context %.100q may be another cluster's or user's",
-			s.kept.Context, k.CurrentContext)
+		return nil, fmt.Sprintf("it no longer has the context %.100q, which kuberelay has used, and its current context %.100q may be "+
+			"another cluster's or user's; add it again, with the cluster %.100q and the user %.100q, or choose another one",
+			s.kept.Context, k.CurrentContext, s.kept.Cluster, s.kept.User)
 	}
 	entries := s.kept.Entries
 	if !slices.Contains(entries, entry) {

@@ -137,7 +137,7 @@ seeds) ## The random tests outside test/sim get more seeds, from SEED (2).
 cost) ## Requests and watches cost at most 20% more than in the last release.
 	read -r _ commit < <(grep -m1 '^v' hack/releases.txt)
 	go run ./test/bench -check -before="$commit" -max-growth=1.2 \
-		-only=get,serve,list,idle,idle-http2,events,unread,http2-get,http2-list,http2-events "$@"
+		-only=get,serve,list,idle,idle-http2,events,unread,logs,http2-get,http2-list,http2-events "$@"
 	;;
 scale) ## Ten times the size takes at most 15 times the CPU time.
 	go run ./test/bench -scale "$@"

@@ -187,6 +187,8 @@ func originHandler() http.Handler {
 	mux.HandleFunc(compressiblePath, serveCompressible)
 	mux.HandleFunc(echoPath, serveEcho)
 	mux.HandleFunc(execPath, serveExec)
+	mux.HandleFunc("GET "+loggingPods+"{name}", serveEndedPod)
+	mux.HandleFunc("GET "+loggingPods+"{name}/log", serveLog)
 	var watches atomic.Int64
 	mux.HandleFunc("GET /watches", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, watches.Load()) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -60,7 +60,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), distancePart(), slowLinkPart(), slowListPart(), restPart()}, runParts())
+	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), logsPart(), distancePart(), slowLinkPart(), slowListPart(), restPart()}, runParts())
 }
 
 func (c config) requestParts() []part {

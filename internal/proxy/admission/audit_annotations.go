@@ -15,7 +15,7 @@ const (
 	annotationCredential  = "kuberelay/credential"            // the name of the grant's credential
 	annotationGeneration  = "kuberelay/credential-generation" // a number that grows when the credential is renewed
 	annotationUnavailable = "kuberelay/credential-error"      // why the credential is unavailable
-	annotationAttempts    = "kuberelay/attempts"              // how often the request was sent
+	annotationAttempts    = "kuberelay/attempts"              // how often the request was sent, including the checks at a followed log's end
 	annotationUpgrade     = "kuberelay/upgrade-protocol"      // the protocol that an upgrade asks for
 	annotationResumed     = "kuberelay/resumed"               // the earlier API servers of a resumed stream
 	annotationSharedWatch = "kuberelay/shared-watch"          // the auditID of the last shared watch that it read from. The API server logs that ID, with the first client's User-Agent

@@ -222,7 +222,7 @@ func TestAHostThatCannotSaveItsPeersOrRecordIsUpdated(t *testing.T) {
 }
 
 func TestANewHostGetsTheServersOnlyWithTheClustersUID(t *testing.T) {
-	for uid, want := range map[string]string{"prod-uid": "{[10.0.0.2:6443] [] true prod-uid}", "": "{[] [] false }"} {
+	for uid, want := range map[string]string{"prod-uid": "{[10.0.0.2:6443] [] true prod-uid []}", "": "{[] [] false  []}"} {
 		h, r := firstHost(t)
 		e := endpointOf(must(config.Load(r.Config)).Clusters[0].Connection.Load)
 		cache := discovery.Cache{Directory: h.Layout.State, Log: zap.NewNop()}

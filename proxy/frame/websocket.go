@@ -33,6 +33,13 @@ func (f *WebSocket) InMessage() bool { return f.fragmented || !f.Boundary() }
 // FirstByte returns the first byte of the latest message that has one, as the server has sent it.
 func (f *WebSocket) FirstByte() byte { return f.first }
 
+// Advance consumes the next bytes of the connection.
+func (f *WebSocket) Advance(p []byte) {
+	for len(p) > 0 {
+		p = p[f.Step(p):]
+	}
+}
+
 // Step consumes the next bytes of the connection up to the end of a frame, and returns their number.
 func (f *WebSocket) Step(p []byte) (n int) {
 	for f.left == 0 && n < len(p) {

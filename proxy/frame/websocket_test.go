@@ -8,19 +8,12 @@ import (
 	"unicode/utf8"
 )
 
-// advance consumes all of p.
-func (f *WebSocket) advance(p []byte) {
-	for len(p) > 0 {
-		p = p[f.Step(p):]
-	}
-}
-
 func TestOnlyACloseFrameClosesAWebSocket(t *testing.T) {
 	var f WebSocket
-	if f.advance([]byte("\x82\x02\x88\x00\x89\x00")); f.Closed() {
+	if f.Advance([]byte("\x82\x02\x88\x00\x89\x00")); f.Closed() {
 		t.Error("closed after a message and a ping")
 	}
-	if f.advance(append(Close(InternalError, "why"), "\x8a\x00"...)); !f.Closed() {
+	if f.Advance(append(Close(InternalError, "why"), "\x8a\x00"...)); !f.Closed() {
 		t.Error("open after a close frame")
 	}
 }
@@ -59,7 +52,7 @@ func TestWebSocketFindsFrameEnds(t *testing.T) {
 		var f WebSocket
 		for at := 0; at < len(stream); {
 			next := min(at+step, len(stream))
-			f.advance(stream[at:next])
+			f.Advance(stream[at:next])
 			at = next
 			if f.Boundary() != ends[at] {
 				t.Fatalf("in steps of %d, after %d bytes: boundary %t, want %t", step, at, f.Boundary(), ends[at])
@@ -73,7 +66,7 @@ func TestCloseFrameIsOneFrame(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := Close(PolicyViolation, reason)
 			var f WebSocket
-			f.advance(b)
+			f.Advance(b)
 			if !f.Boundary() || len(b) > 127 || b[0] != 0x88 || binary.BigEndian.Uint16(b[2:]) != 1008 || !utf8.Valid(b[4:]) {
 				t.Errorf("%x is not one close frame with code 1008", b)
 			}
@@ -87,14 +80,14 @@ func FuzzWebSocket(f *testing.F) {
 	f.Add([]byte{0x82, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 1}, 2)
 	f.Fuzz(func(t *testing.T, stream []byte, cut int) {
 		var whole, parts WebSocket
-		whole.advance(stream)
+		whole.Advance(stream)
 		if len(stream) > 0 {
 			cut = max(cut, -cut) % len(stream)
 		} else {
 			cut = 0
 		}
-		parts.advance(stream[:max(cut, 0)])
-		parts.advance(stream[max(cut, 0):])
+		parts.Advance(stream[:max(cut, 0)])
+		parts.Advance(stream[max(cut, 0):])
 		if whole != parts && (whole.Boundary() != parts.Boundary() || whole.left != parts.left || whole.got != parts.got) {
 			t.Errorf("whole %+v, in two parts %+v", whole, parts)
 		}

@@ -19,7 +19,7 @@ const HeadBytes = 64
 type heads struct {
 	read     bool   // they are not requested again
 	wasEmpty bool   // the log had no line when the client began to follow it
-	sample   []byte // nil until it is read, and once the heads are read
+	sample   string // empty until it is read, and once the heads are read
 	kubelet  bool   // the node is known to add time stamps as a kubelet does
 	repeats  bool   // the client's own query is known to return the first line again
 }
@@ -40,9 +40,9 @@ func (l *Log) HeadQueries(first []byte) []string {
 	plain := rewrite(l.query, without, limit)
 	stamped := rewrite(l.query, without, limit, "timestamps=true")
 	switch {
-	case h.sample != nil && l.startsAtHead():
+	case h.sample != "" && l.startsAtHead():
 		return []string{stamped}
-	case h.sample != nil:
+	case h.sample != "":
 		return []string{plain, stamped}
 	case l.startsAtHead():
 		return []string{plain}
@@ -58,21 +58,21 @@ func (l *Log) HeadQueries(first []byte) []string {
 func (l *Log) Heads(first []byte, bodies [][]byte) error {
 	h := &l.heads
 	sample := h.sample
-	h.sample = nil
+	h.sample = ""
 	empty := slices.ContainsFunc(bodies, func(body []byte) bool { return len(body) == 0 })
 	switch {
-	case empty && sample == nil && !h.wasEmpty:
+	case empty && sample == "" && !h.wasEmpty:
 		h.wasEmpty = true
 	case empty || bodies == nil:
 		h.read = true
-	case sample != nil:
+	case sample != "":
 		h.read = true
-		return l.compareHeads(first, sample, bodies)
+		return l.compareHeads(first, []byte(sample), bodies)
 	case hasStamp(first) && !hasStamp(bodies[0]):
 		h.read = true
 		h.kubelet = true
 	default:
-		h.sample = bodies[0]
+		h.sample = string(bodies[0])
 	}
 	return nil
 }

@@ -33,9 +33,7 @@ func FollowWebSocket(client io.Writer, h http.Header, stderr bool) *WebSocket {
 
 func (w *WebSocket) Write(p []byte) (int, error) {
 	n, err := w.client.Write(p)
-	for at := 0; at < n; {
-		at += w.frames.Step(p[at:n])
-	}
+	w.frames.Advance(p[:n])
 	return n, err
 }
 

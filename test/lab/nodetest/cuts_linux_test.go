@@ -86,6 +86,7 @@ func startGatedClient(t *testing.T, r route, pod, verb string, spdy bool) *gated
 	if spdy {
 		c.cmd.Env = append(c.cmd.Env, overSPDY)
 	}
+	c.cmd.Stdout = &c.stderr // kubectl cp prints the container's stderr there
 	if !c.copies() {
 		output, err := os.Create(c.result)
 		check(t, err)

@@ -110,7 +110,11 @@ func (h *scrapedHost) series() map[string]string {
 }
 
 // unreleased are the metrics or series that are new since the last release, and so are not compared. Add each new one here.
-var unreleased = []string{`kuberelay_denied_total{reason="host_removed"}`}
+var unreleased = []string{
+	`kuberelay_denied_total{reason="host_removed"}`,
+	`kuberelay_file_failing{path="DIR/state.json.contexts",what="file of kept contexts"}`,
+	`kuberelay_file_restored_total{path="DIR/state.json.contexts",what="file of kept contexts"}`,
+}
 
 // specificToProcess are the metrics whose labels or values depend on the build or the time of the start.
 var specificToProcess = []string{

@@ -113,6 +113,18 @@ var credentialFaults = []fault{
 			t.Errorf("afterwards: %+v", left)
 		}
 	}},
+	{"a grant's user is empty", func(_ *testing.T, h, _ *host) {
+		const token = "a-token-that-dave-has-for-these-tests"
+		dave := fmt.Sprintf("\nclients:\n- {name: dave, match: [{tokenSHA256: '%x'}], "+
+			`grants: [{cluster: prod, credential: prod, impersonate: {user: ""}, policy: read-only}]}`, sha256.Sum256([]byte(token)))
+		h.run("echo " + token + " > dave.token; chmod 600 dave.token")
+		h.edit("config.yaml", "\nclients:", dave)
+		h.advice("configuration", "a setting is unsafe")
+		h.adviceWith("$CONFIG --token-file=dave.token", "grant", "empty value")
+		h.awaitOutput("kuberelay check $CONFIG 2>&1; echo", "impersonate.user")
+		h.edit("config.yaml", dave, "\nclients:")
+		h.run("kuberelay check $CONFIG && kuberelay reload $CONFIG")
+	}},
 	{"a kubeconfig's list of hosts is damaged", func(t *testing.T, h, _ *host) {
 		const write, flags = "kuberelay kubeconfig $CONFIG --client=alice > $DIR/alice.kubeconfig", "--kubeconfig=$DIR/alice.kubeconfig"
 		h.run(write)

@@ -159,7 +159,9 @@ func TestOutputCostsNoAllocationAndNoFurtherWrite(t *testing.T) {
 	s.client = client
 	frames := []byte(strings.Repeat(data(stdoutID, strings.Repeat("x", 1000)), 20))
 	for _, cut := range []int{4, 8, 500, 1010} {
-		allocations := testing.AllocsPerRun(10, func() {
+		// With the race detector, a sync.Pool drops one buffer in four, which costs three allocations. Only the mean of
+		// many runs stays below one.
+		allocations := testing.AllocsPerRun(2000, func() {
 			client.n = 0
 			s.Write(frames[:cut])
 			s.Write(frames[cut:])

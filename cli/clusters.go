@@ -135,7 +135,7 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 	}
 	text += aboutProxies(setup.EgressProxies(r.Configuration)) + aboutToken(r.Result)
 	writeOutcome(s, append(r.Warnings, others.warnings...), text)
-	return reloadIfRunning(ctx, s, r.Config)
+	return reloadUnlessCopy(ctx, s, r.Config, r.Original)
 }
 
 // replacedCluster says what was replaced, and lists the given steps followed by its own.

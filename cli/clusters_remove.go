@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -49,7 +50,7 @@ kuberelay hosts update`,
 			}
 			others := otherHostsOf(ctx, r.Configuration, r.Config)
 			writeOutcome(s, append(r.Warnings, others.warnings...), removedCluster(o.Name, r, others))
-			return reloadIfRunning(ctx, s, r.Config)
+			return errors.Join(reloadUnlessCopy(ctx, s, r.Config, r.Original), undecidedError(r.Deletion, r.Config))
 		},
 	}
 	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")

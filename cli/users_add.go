@@ -159,7 +159,7 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *use
 	others := otherHostsOf(ctx, r.Configuration, r.Config)
 	revoked := revokedNameWarnings(ctx, r.Configuration, r.Config, r.Client)
 	writeOutcome(s, slices.Concat(r.Warnings, kubeconfig.warnings, revoked, others.warnings), addedUser(o, r, kubeconfig, others))
-	return reloadIfRunning(ctx, s, r.Config)
+	return reloadUnlessCopy(ctx, s, r.Config, r.Original)
 }
 
 // revokedNameWarnings warns of each revocation that refuses a client of the configuration in file, such as that of a

@@ -68,7 +68,7 @@ func removeUser(ctx context.Context, s streams, o setup.RemoveUserOptions) error
 	certificates := remainingCertificates(ctx, &r)
 	others := otherHostsOf(ctx, r.Configuration, r.Config)
 	writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates)
-	return reloadIfRunning(ctx, s, r.Config)
+	return errors.Join(reloadUnlessCopy(ctx, s, r.Config, r.Original), undecidedError(r.Deletion, r.Config))
 }
 
 func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptions) error {

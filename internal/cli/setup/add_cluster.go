@@ -39,6 +39,8 @@ type ClusterOptions struct {
 // AddedCluster says what was added. Of its paths, only Config, Kubeconfig and Token are set.
 type AddedCluster struct {
 	Result
+	// Original is the path of the file of which Config is a copy; "" unless it is known to be one.
+	Original string
 	// Listeners are the listeners that were added for the cluster. The first is for kubectl.
 	Listeners []NewListener
 	// Granted are the clients that got grants.
@@ -64,11 +66,12 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	dir := e.dir
 	old := e.old
 	r.Config = e.path
+	r.Original = e.siblings.original
 	r.Host = old.Host
 	r.Kubeconfig, r.Token = clusterFiles(dir, o.Name)
 	if o.Replace {
 		r.Configuration = old
-		err = r.replace(ctx, o, e.disk)
+		err = r.replace(ctx, o, e)
 		return r, err
 	}
 	if err := o.check(old, r.Paths); err != nil {
@@ -123,7 +126,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 		return r, err
 	}
 	used.addListeners(r.Configuration)
-	contexts, warnings := localContexts(e.path, old, r.Configuration, o.ForClients)
+	contexts, warnings := e.siblings.localContexts(old, r.Configuration, o.ForClients)
 	r.Warnings = append(r.Warnings, warnings...)
 	return r, d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}}))
 }

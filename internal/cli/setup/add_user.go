@@ -54,6 +54,8 @@ type AddedUser struct {
 	// Config is the absolute path of the configuration file, and Configuration its parsed content.
 	Config        string
 	Configuration *config.Configuration
+	// Original is the path of the file of which Config is a copy; "" unless it is known to be one.
+	Original string
 	// ClientKubeconfig is the path of the Unix users' kubeconfig; "" if there is none, or this is no such user.
 	ClientKubeconfig string
 	// Namespace is that of the user's own kubeconfig, where the credential is likely to have permissions; "": none.
@@ -82,6 +84,7 @@ func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
 	defer e.unlock()
 	a := &addition{configEdit: e, options: o, client: findUser(e.old, o.Name)}
 	a.Config = e.path
+	a.Original = e.siblings.original
 	if err := a.chooseClient(); err != nil {
 		return nil, err
 	}
@@ -143,6 +146,11 @@ func (a *addition) run(ctx context.Context) error {
 	}
 	if a.options.CredentialFrom != "" {
 		if err := a.store(ctx); err != nil {
+			return err
+		}
+	}
+	for _, f := range a.files {
+		if err := a.siblings.checkOverwrite(f.path); err != nil {
 			return err
 		}
 	}

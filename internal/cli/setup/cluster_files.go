@@ -68,8 +68,8 @@ func accountIn(path string) *Account {
 
 // deleteUnused deletes the kubeconfigs and tokens that kuberelay has written for clusters and users
 // that are gone from a configuration file. It keeps the operator's own files, and warns of secrets in them.
-func deleteUnused(file string, old, next *config.Configuration) (deleted, warnings []string) {
-	dir := filepath.Dir(file)
+func (s *siblings) deleteUnused(old, next *config.Configuration) (Deletion, []string) {
+	dir := filepath.Dir(s.file)
 	named := sharedFiles(next)
 	unused := unusedUserCredentials(dir, named)
 	namedFiles := filestate.NewSet(named)
@@ -86,12 +86,15 @@ func deleteUnused(file string, old, next *config.Configuration) (deleted, warnin
 			}
 		}
 	}
-	deleted, warnings = deleteFiles(file, old, unused)
+	deletion, warnings := s.deleteFiles(old, unused)
 	accountedFor := filestate.NewSet(slices.Concat(named, unused, next.SecretFiles()))
 	for _, path := range old.SecretFiles() {
-		if fileExists(path) && !accountedFor.Contains(path) {
+		if !fileExists(path) || accountedFor.Contains(path) {
+			continue
+		}
+		if s.find(func(other sibling) bool { return other.uses(path) }) == nil {
 			warnings = append(warnings, path+" is no longer used, and may contain a secret: delete it unless you need it")
 		}
 	}
-	return deleted, warnings
+	return deletion, warnings
 }

@@ -16,6 +16,7 @@ type configEdit struct {
 	path, dir string
 	oldText   []byte
 	old       *config.Configuration
+	siblings  *siblings
 	disk      *disk // writes the command's files
 	unlock    func()
 }
@@ -35,6 +36,7 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 		e.unlock()
 		return nil, err
 	}
+	e.siblings = findSiblings(ctx, path, e.old)
 	e.disk = &disk{owner: secretsOwner(path, e.old), before: newSnapshot(path, e.oldText, replaceableFiles(e.dir, e.old)...)}
 	return e, nil
 }

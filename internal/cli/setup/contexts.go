@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/url"
@@ -17,10 +18,10 @@ import (
 // clusters, and deletes those of removed clusters. It returns no file if nothing changes, or if that
 // kubeconfig does not exist, as in an installation set up without kuberelay init. current-context is kept
 // even if its context is deleted, so that the user's next command cannot go to the wrong cluster.
-func localContexts(
-	file string, old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
+func (s *siblings) localContexts(
+	old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
 ) (files []replacement, warnings []string) {
-	path := filepath.Join(filepath.Dir(file), clientKubeconfig)
+	path := filepath.Join(filepath.Dir(s.file), clientKubeconfig)
 	k, err := clientcmd.LoadFromFile(path)
 	if err != nil {
 		return nil, nil
@@ -31,7 +32,7 @@ func localContexts(
 	for _, name := range slices.Concat(oldNames, newNames) {
 		// A new cluster may have the name of one that was removed by hand, whose context has another port.
 		addedOrRemoved := slices.Contains(oldNames, name) != slices.Contains(newNames, name)
-		if addedOrRemoved && !leadsToAnotherInstance(k, name, file, old) {
+		if addedOrRemoved && !s.needEntry(k, name, old) {
 			delete(k.Clusters, name)
 			maps.DeleteFunc(k.Contexts, func(_ string, c *api.Context) bool { return c.Cluster == name })
 		}
@@ -49,20 +50,34 @@ func localContexts(
 	return []replacement{{path, text}}, warnings
 }
 
-// leadsToAnotherInstance reports whether a cluster entry of k is for another instance in the directory of
-// file, which has a cluster of the same name.
-func leadsToAnotherInstance(k *api.Config, name, file string, own *config.Configuration) bool {
+// localContexts is [siblings.localContexts] for the configuration in file.
+func localContexts(
+	file string, old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
+) (files []replacement, warnings []string) {
+	return findSiblings(context.Background(), file, old).localContexts(old, next, forClients)
+}
+
+// needEntry reports whether a cluster entry of k leads to a cluster of that name in another instance, or in
+// the original of own.
+func (s *siblings) needEntry(k *api.Config, name string, own *config.Configuration) bool {
 	if k.Clusters[name] == nil {
 		return false
 	}
+	port := 0
 	if server, err := url.Parse(k.Clusters[name].Server); err == nil {
-		if port, _ := portOf(server.Host); ports(own)[port] != "" {
+		port, _ = portOf(server.Host)
+	}
+	isOwnPort := ports(own)[port] != ""
+	needs := func(other sibling) bool {
+		if other.cfg == nil { // it may be the original, in the middle of an edit
+			return other.sameInstance
+		}
+		if isOwnPort && ports(other.cfg)[port] == "" {
 			return false
 		}
+		return slices.Contains(ClusterNames(other.cfg), name)
 	}
-	return slices.ContainsFunc(siblingsOf(file), func(s sibling) bool {
-		return s.cfg != nil && !s.isCopyOf(own) && slices.Contains(ClusterNames(s.cfg), name)
-	})
+	return s.find(needs) != nil
 }
 
 // addContexts copies into k the contexts of another kubeconfig that k lacks.

@@ -94,10 +94,8 @@ type localKubeconfig struct {
 // openLocalKubeconfig returns nil if there is no such kubeconfig, or if file is a draft or a backup, which says
 // nothing about the listeners in use.
 func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configuration) (*localKubeconfig, error) {
-	self := sibling{path: file, cfg: cfg}
-	isDraft := slices.ContainsFunc(siblingsOf(file), func(s sibling) bool { return s.cfg != nil && self.isCopyOf(s.cfg) })
 	path := filepath.Join(filepath.Dir(file), clientKubeconfig)
-	if isDraft || !fileExists(path) {
+	if !fileExists(path) || findSiblings(ctx, file, cfg).mayBeCopy() {
 		return nil, nil
 	}
 	loaded, err := clientcmd.LoadFromFile(path)

@@ -47,6 +47,9 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 		return nil, err
 	}
 	defer e.unlock()
+	if err := e.siblings.checkNotCopy("revoke credentials that the running kuberelay accepts"); err != nil {
+		return nil, err
+	}
 	if err := CheckCAKey(e.path, e.old); err != nil {
 		return nil, err
 	}

@@ -17,10 +17,11 @@ type RemovedCluster struct {
 	// Config is the absolute path of the configuration file, and Configuration its parsed content.
 	Config        string
 	Configuration *config.Configuration
+	// Original is the path of the file of which Config is a copy; "" unless it is known to be one.
+	Original string
 	// Account is the service account of the cluster's token; nil if kuberelay has written no token.
 	Account *Account
-	// Deleted are the paths of the files that were deleted.
-	Deleted  []string
+	Deletion
 	Warnings []string
 }
 
@@ -35,6 +36,7 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	dir := e.dir
 	old := e.old
 	r.Config = e.path
+	r.Original = e.siblings.original
 	if err := checkRemovable(old, o.Name, r.Config); err != nil {
 		return r, err
 	}
@@ -55,13 +57,13 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 		return r, err
 	}
 	d := e.disk
-	contexts, _ := localContexts(e.path, old, r.Configuration, o.ForClients) // the warnings are about new clusters
+	contexts, _ := e.siblings.localContexts(old, r.Configuration, o.ForClients) // the warnings are about new clusters
 	if err := d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}})); err != nil {
 		return r, errors.Join(err, d.undo())
 	}
 	_, token := clusterFiles(dir, o.Name)
 	r.Account = accountIn(token)
-	r.Deleted, r.Warnings = deleteUnused(r.Config, old, r.Configuration)
+	r.Deletion, r.Warnings = e.siblings.deleteUnused(old, r.Configuration)
 	return r, nil
 }
 

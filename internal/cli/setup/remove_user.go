@@ -17,14 +17,15 @@ type RemovedUser struct {
 	// Config is the absolute path of the configuration file, and Configuration its parsed content.
 	Config        string
 	Configuration *config.Configuration
+	// Original is the path of the file of which Config is a copy; "" unless it is known to be one.
+	Original string
 	// Client is the name that the user's client had.
 	Client string
 	// Grants are the grants that the user had.
 	Grants []User
 	// CommonNames are the user's name, and those by which the client matched certificates.
 	CommonNames []string
-	// Deleted are the paths of the files that were deleted.
-	Deleted  []string
+	Deletion
 	Warnings []string
 }
 
@@ -58,6 +59,7 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 		return r, err
 	}
 	r.Config = e.path
+	r.Original = e.siblings.original
 	r.Client = e.old.Clients[client].Name
 	r.Grants = grantsOf(e.old, &e.old.Clients[client])
 	r.CommonNames = []string{r.Grants[0].Name}
@@ -75,12 +77,15 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 		if o.Revoke == nil {
 			return nil
 		}
+		if err := e.siblings.checkNotCopy("revoke a user of the running kuberelay"); err != nil {
+			return err
+		}
 		return o.Revoke(&r, e.old, &e.old.Clients[client])
 	}
 	if err := e.disk.replaceAfter([]replacement{file}, revoke); err != nil {
 		return r, errors.Join(err, e.disk.undo())
 	}
-	r.Deleted, r.Warnings = deleteFiles(e.path, e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)))
+	r.Deletion, r.Warnings = e.siblings.deleteFiles(e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)))
 	r.Warnings = append(r.Warnings, e.recordStart(r.Client, "")...)
 	r.warnOfUsedCredentials()
 	if isUnixUser(&e.old.Clients[client]) {

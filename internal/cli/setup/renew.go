@@ -68,6 +68,7 @@ type renewal struct {
 	old      *config.Configuration // text, parsed
 	cfg      *config.Configuration // old, or the bundle's configuration
 	dir      string                // the configuration file's directory
+	siblings *siblings
 	disk     disk
 	files    []replacement
 	created  []replacement // the new files of a bundle, which are in place already
@@ -87,8 +88,11 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		return Renewed{}, err
 	}
 	defer e.unlock()
+	if err := e.siblings.checkNotCopy("replace the certificates and tokens of both"); err != nil {
+		return Renewed{}, err
+	}
 	o.Config = e.path
-	r := &renewal{RenewOptions: o, dir: e.dir, text: e.oldText, old: e.old, cfg: e.old, disk: *e.disk}
+	r := &renewal{RenewOptions: o, dir: e.dir, text: e.oldText, old: e.old, cfg: e.old, siblings: e.siblings, disk: *e.disk}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, r.disk.undo())
@@ -159,14 +163,15 @@ func (r *renewal) commit() error {
 	if err := r.disk.replace(r.files); err != nil || r.Bundle == nil {
 		return err
 	}
-	var deleted, warnings []string
+	var deletion Deletion
+	var warnings []string
 	if r.WithConfig {
-		deleted, warnings = deleteUnused(r.Config, r.old, r.cfg)
+		deletion, warnings = r.siblings.deleteUnused(r.old, r.cfg)
 	} else {
 		unused := unusedUserCredentials(r.dir, append(sharedFiles(r.cfg), r.bundled...))
-		deleted, warnings = deleteFiles(r.Config, r.old, unused)
+		deletion, warnings = r.siblings.deleteFiles(r.old, unused)
 	}
-	for _, path := range deleted {
+	for _, path := range deletion.Deleted {
 		r.Changes = append(r.Changes, path+" is deleted")
 	}
 	r.Warnings = append(r.Warnings, warnings...)

@@ -14,7 +14,8 @@ import (
 )
 
 // replace writes a new kubeconfig and token for a configured cluster. It does not edit the configuration.
-func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, d *disk) (err error) {
+func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, e *configEdit) (err error) {
+	d := e.disk
 	i := slices.Index(ClusterNames(r.Configuration), o.Name)
 	if i < 0 {
 		return fmt.Errorf("there is no cluster %q to replace: the configuration has %s; for a new one, leave out --replace",
@@ -23,6 +24,9 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, d *disk) (
 	entry := entryName(&r.Configuration.Clusters[i])
 	r.Kubeconfig, r.Token = clusterFiles(filepath.Dir(r.Kubeconfig), entry)
 	if err := r.checkReplaceable(&r.Configuration.Clusters[i], entry); err != nil {
+		return err
+	}
+	if err := e.siblings.checkOverwrite(r.Kubeconfig, r.Token); err != nil {
 		return err
 	}
 	c, err := o.connect()

@@ -2,13 +2,10 @@ package setup
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 
@@ -30,30 +27,36 @@ type sibling struct {
 	cfg  *config.Configuration // nil if the file is no valid configuration
 	// files returns the files that cfg names. It is nil if cfg is.
 	files func() filestate.Set
+
+	// The following are set by [findSiblings].
+	sameInstance bool // see [sibling.configures]
+	isCopy       bool // the edited file is the original of this one; mainConfig is never taken for a copy
 }
 
 func siblingsOf(file string) (all []sibling) {
 	dir := filepath.Dir(file)
 	names, _ := fs.Glob(os.DirFS(dir), "*.y*ml") // the pattern is valid
 	for _, name := range names {
-		s := sibling{path: filepath.Join(dir, name)}
-		if filestate.SameFile(s.path, file) {
-			continue
+		if path := filepath.Join(dir, name); !filestate.SameFile(path, file) {
+			all = append(all, readSibling(path))
 		}
-		s.text = contentOf(s.path)
-		if cfg, err := config.Parse(s.text, s.path); err == nil {
-			s.cfg = cfg
-			s.files = sync.OnceValue(func() filestate.Set { return filestate.NewSet(sharedFiles(cfg)) })
-		}
-		all = append(all, s)
 	}
 	return all
 }
 
-// isCopyOf reports whether s configures the same instance as cfg, as a backup or a draft does. Two instances
-// cannot share a control socket. The file that kuberelay init writes is the original, and never the copy.
-func (s sibling) isCopyOf(cfg *config.Configuration) bool {
-	if filepath.Base(s.path) == mainConfig || cfg.Admin.ControlSocket == "" {
+func readSibling(path string) sibling {
+	s := sibling{path: path, text: contentOf(path)}
+	if cfg, err := config.Parse(s.text, s.path); err == nil {
+		s.cfg = cfg
+		s.files = sync.OnceValue(func() filestate.Set { return filestate.NewSet(sharedFiles(cfg)) })
+	}
+	return s
+}
+
+// configures reports whether s is for the same instance as cfg, as a backup or a draft is. Two instances
+// cannot share a control socket.
+func (s sibling) configures(cfg *config.Configuration) bool {
+	if cfg.Admin.ControlSocket == "" {
 		return false
 	}
 	if s.cfg != nil {
@@ -80,35 +83,13 @@ func (s sibling) uses(path string) bool {
 	return bytes.Contains(s.text, []byte(name)) || bytes.Contains(s.text, []byte(kubeconfig))
 }
 
+// mayHaveClient reports whether s has a client, or is an invalid file of the same instance.
+func (s sibling) mayHaveClient(name string) bool {
+	if s.cfg == nil {
+		return s.sameInstance
+	}
+	return hasClient(s.cfg, name)
+}
+
 // containsFile is for a single question. A loop needs its own [filestate.Set].
 func containsFile(paths []string, path string) bool { return filestate.NewSet(paths).Contains(path) }
-
-// deleteFiles deletes files that the configuration in file no longer needs, unless a sibling uses them. A copy
-// of the configuration does not preserve the files that old named, or a removed user's credential would stay.
-func deleteFiles(file string, old *config.Configuration, paths []string) (deleted, warnings []string) {
-	named := filestate.NewSet(sharedFiles(old))
-	siblings := siblingsOf(file)
-	for _, path := range paths {
-		own := named.Contains(path)
-		keeps := func(s sibling) bool {
-			if own && s.isCopyOf(old) {
-				return false
-			}
-			return s.uses(path)
-		}
-		if i := slices.IndexFunc(siblings, keeps); i >= 0 {
-			if own {
-				warnings = append(warnings, fmt.Sprintf("%s is kept, because %s uses it: do not revoke its credential while that instance needs it",
-					path, siblings[i].path))
-			}
-			continue
-		}
-		_ = os.Remove(path + stagedSuffix) // only a killed command leaves this copy
-		if err := os.Remove(path); err == nil {
-			deleted = append(deleted, path)
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			warnings = append(warnings, fmt.Sprintf("%v: delete the file yourself", err))
-		}
-	}
-	return deleted, warnings
-}

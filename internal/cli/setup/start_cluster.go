@@ -41,10 +41,18 @@ func StartCluster(dir, client string) (string, error) {
 	return starts[client], err
 }
 
-// recordStart records a client's [StartCluster], or forgets it if cluster is "".
+// recordStart records a client's [StartCluster], or forgets it if cluster is "". A record stays while the original of
+// the edited file, or another instance, has a client of that name.
 func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 	starts, err := readStarts(e.dir)
 	if err == nil && starts[client] != cluster {
+		if user := e.siblings.find(func(s sibling) bool { return s.mayHaveClient(client) }); user != nil && starts[client] != "" {
+			if cluster == "" {
+				return nil
+			}
+			return []string{fmt.Sprintf("%s still says that the kubeconfig of %s starts in %q, because %s has that client too: "+
+				"correct it before you issue another kubeconfig", filepath.Join(e.dir, startsFile), client, starts[client], user.path)}
+		}
 		starts[client] = cluster
 		if cluster == "" {
 			delete(starts, client)

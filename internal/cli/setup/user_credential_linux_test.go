@@ -62,3 +62,23 @@ func TestAStoredCredentialIsRenewedOnlyForItsUser(t *testing.T) {
 		})
 	}
 }
+
+func TestACopyReplacesOnlyItsOwnStoredCredentials(t *testing.T) {
+	h, r := ownCredentials(t, "probe-canary")
+	ann := must(AddUser(t.Context(), h.withToken(t, "ann", "ann-canary")))
+	draft := beside(r.Config, "next.yaml")
+	write(t, draft, string(contentOf(r.Config)))
+	addToDraft := func(name, token string, replace bool) error {
+		o := h.withToken(t, name, token)
+		o.Config = draft
+		o.Replace = replace
+		_, err := AddUser(t.Context(), o)
+		return err
+	}
+	wantText(t, addToDraft("ann", "ann-canary-2", true), "is a copy of "+r.Config)
+	if mentions(string(contentOf(ann.File)), "canary-2") {
+		t.Error("the original's credential is replaced")
+	}
+	must(0, addToDraft("bob", "bob-canary", false))
+	must(0, addToDraft("bob", "bob-canary-2", true))
+}

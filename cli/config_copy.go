@@ -1,0 +1,33 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// reloadUnlessCopy is [reloadIfRunning] for a file that a command has edited. original is "" unless that file is a copy.
+func reloadUnlessCopy(ctx context.Context, s streams, file, original string) error {
+	if original == "" {
+		return reloadIfRunning(ctx, s, file)
+	}
+	fmt.Fprintf(s.err, "warning: %s is a copy of %s, which is unchanged. Take the next steps only after you have replaced that file with the copy.\n",
+		file, original)
+	return nil
+}
+
+// undecidedError returns an error if a removal from the configuration in file has left secrets that may be unused.
+func undecidedError(d setup.Deletion, file string) error {
+	if len(d.Undecided) == 0 {
+		return nil
+	}
+	var words []string
+	for _, path := range d.Undecided {
+		words = append(words, message.ShellWord(path))
+	}
+	return fmt.Errorf("the secrets are not deleted, because %s may be a copy. If it is the file that kuberelay runs with, run: rm %s",
+		file, strings.Join(words, " "))
+}

@@ -1,0 +1,75 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
+)
+
+// Deletion says what became of the files that a configuration no longer needs.
+type Deletion struct {
+	// Deleted are the paths of the files that were deleted.
+	Deleted []string
+	// Undecided are the paths of those that are kept, because it is unknown which configuration file is the original.
+	Undecided []string
+}
+
+// deleteFiles deletes files that the configuration no longer needs, unless a sibling uses them. A copy
+// of the configuration does not preserve the files that old named, or a removed user's credential would stay.
+func (s *siblings) deleteFiles(old *config.Configuration, paths []string) (d Deletion, warnings []string) {
+	named := filestate.NewSet(sharedFiles(old))
+	for _, path := range paths {
+		usesIt := func(other sibling) bool { return other.uses(path) }
+		if !named.Contains(path) && slices.ContainsFunc(s.all, usesIt) {
+			continue
+		}
+		if user := s.find(usesIt); user != nil {
+			warnings = append(warnings, s.describeKept(path, user))
+			if s.ambiguous && user.sameInstance {
+				d.Undecided = append(d.Undecided, path)
+			}
+			continue
+		}
+		target := linkTarget(path)
+		_ = os.Remove(path + stagedSuffix) // only a killed command leaves this copy
+		switch err := os.Remove(path); {
+		case errors.Is(err, fs.ErrNotExist):
+			// An earlier command has deleted it.
+		case err != nil:
+			warnings = append(warnings, fmt.Sprintf("%v: delete the file yourself", err))
+		case target != "": // it may be the user's own file
+			warnings = append(warnings, fmt.Sprintf("%s was a symbolic link, and only the link is removed: "+
+				"its target %s may contain a secret, so delete that unless it is needed elsewhere", path, target))
+		default:
+			d.Deleted = append(d.Deleted, path)
+		}
+	}
+	return d, warnings
+}
+
+// describeKept says why a file is not deleted.
+func (s *siblings) describeKept(path string, user *sibling) string {
+	advice := "do not revoke its credential while that instance needs it"
+	switch {
+	case user.sameInstance && s.ambiguous:
+		advice = "kuberelay is not running, so that file may be the original"
+	case user.sameInstance:
+		advice = "delete it once that file no longer does"
+	}
+	return fmt.Sprintf("%s is kept, because %s uses it: %s", path, user.path, advice)
+}
+
+// linkTarget returns the file to which a symbolic link leads; "" if path is no link, or leads to no file.
+func linkTarget(path string) string {
+	if _, err := os.Readlink(path); err != nil {
+		return ""
+	}
+	target, _ := filepath.EvalSymlinks(path)
+	return target
+}

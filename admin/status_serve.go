@@ -21,6 +21,8 @@ type ConfigStatus struct {
 	LastReload *ReloadStatus `json:"lastReload,omitempty"` // absent before the first reload
 	// ChangedAt is when a reload last changed Hash. Before the first, it is the file's time.
 	ChangedAt time.Time `json:"changedAt,omitzero"`
+	// EarlierFileHashes are the last 20 values that FileHash has had in this process, the oldest first.
+	EarlierFileHashes []string `json:"earlierFileHashes,omitempty"`
 	// HostFile is the path of host.yaml, if there is one.
 	HostFile string `json:"hostFile,omitempty"`
 	// NeedRestart are the fields whose change takes effect at the next restart.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -26,7 +27,8 @@ root on the host with the CA key.
 
 The bundle contains the configuration, the files that it refers to in its
 directory, and new certificates for the host. Keep the bundle secret, because it
-includes the cluster's token. It never includes the CA key.
+includes the cluster's token. It never includes the CA key. A damaged file is
+left out, and the command then exits with 1.
 
 To update a host that has joined, use "kuberelay hosts update".`,
 		Example: `# Add a host over SSH
@@ -66,6 +68,9 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 					", so that the other hosts list it in case they take over.\n"
 			}
 			writeOutcome(s, r.Warnings, text+aboutProxies(r.Proxies))
+			if len(r.LeftOut) > 0 {
+				return errors.New("the bundle is incomplete:\n  " + strings.Join(r.LeftOut, "\n  "))
+			}
 			return nil
 		},
 	}

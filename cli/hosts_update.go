@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -23,18 +20,20 @@ root on the host with the CA key, while kuberelay runs there. Without HOST, it
 updates all hosts in host.yaml, except removed ones.
 
 Each host gets this host's configuration, credentials and gossip key, and new
-certificates, and reloads. That overwrites the changes made on that host. It
-also gets the list of hosts and the record of users' certificates, so that it
-can take over with a copy of the CA key. Nothing is sent unless this host
-reloads, and could start with its files.
+certificates, and reloads. It also gets the list of hosts and the record of
+users' certificates, so that it can take over with a copy of the CA key. Nothing
+is sent unless this host reloads, and a damaged file is left out.
 
-The command first asks each host which updates it has. If this host lacks one,
-as after a restore from a backup, it changes no host, and says what to do.
+A host keeps what this one has never had, such as a file that was changed there,
+and takes the rest. The command first asks each host which updates it has. If
+this host lacks one, as after a restore from a backup, it changes no host. In
+both cases it says what to do. --force overwrites the given hosts, or all.
 
 It prints a line for each host, and goes on if one fails. It then waits up to 15
-seconds for the hosts to agree. It exits with 1 if a host has failed or still
-differs, or if a running host was never added here. A host on which kuberelay is
-stopped counts as updated once it has its files, and could start with them.
+seconds for the hosts to agree. It exits with 1 if a host has failed, has kept
+something or still differs, if a file was left out, or if a running host was
+never added here. A host on which kuberelay is stopped counts as updated once it
+has its files, and could start with them.
 
 On each host, it runs "kuberelay renew --with-config -" twice, to ask and to
 send. That needs root, and the configuration at the same path as here.`
@@ -57,6 +56,9 @@ COMMAND bastion-2.example.org --sudo \
 # After kuberelay renew --new-authority
 COMMAND --new-authority
 
+# Discard the changes that were made on one host
+COMMAND --force bastion-2.example.org
+
 # Roll all hosts back to this one, which was restored from a backup
 COMMAND --force`,
 		DisableFlagsInUseLine: true,
@@ -74,6 +76,7 @@ COMMAND --force`,
 			}
 			update.Names = args
 			update.Remote = ssh.Run
+			update.SSHFlags = sshFlags(ssh)
 			return updateHosts(cmd.Context(), &update, file)
 		},
 	}
@@ -84,7 +87,7 @@ COMMAND --force`,
 			"Keep the default's options.")
 	fs.BoolVar(&ssh.Sudo, "sudo", false, `If true, run the remote command with "sudo -n", which asks for no password.`)
 	fs.BoolVar(&update.NewAuthority, "new-authority", false, "If true, also replace each host's CA with this host's.")
-	fs.BoolVar(&update.Force, "force", false, "If true, also undo the updates that other hosts have taken and this one lacks.")
+	fs.BoolVar(&update.Force, "force", false, "If true, also overwrite the changes and updates that this host has never had.")
 	complete(cmd, "ssh")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
@@ -121,41 +124,22 @@ func updateHosts(ctx context.Context, u *hostupdate.Update, file string) error {
 	u.Own = cfg.Host
 	u.ConfigFlag = configFlag(message.ShellWord(file))
 	u.Process = client
-	u.Files = senderFiles{file, u.Force}
+	u.Files = setup.Sender{Config: file}
+	for _, removal := range savedDecisions(cfg.StateFile, gossip.Remove) {
+		if !removal.On {
+			u.Restored = append(u.Restored, removal.Name)
+		}
+	}
 	return u.Run(ctx)
 }
 
-// senderFiles implements [hostupdate.Files].
-type senderFiles struct {
-	config string
-	force  bool
-}
-
-// accepted returns the sender of the files that a process has loaded, unless one of them is damaged, and would replace
-// the other hosts' good copies.
-func (f senderFiles) accepted(running admin.Status) (setup.Sender, error) {
-	if err := checkStart(f.config); err != nil {
-		return setup.Sender{}, fmt.Errorf("a host would not start with this host's files: %w", err)
+// sshFlags returns the flags with which a further command logs in as this one does.
+func sshFlags(ssh hostupdate.SSH) (flags string) {
+	if ssh.Command != hostupdate.DefaultSSH {
+		flags += " --ssh=" + message.ShellWord(ssh.Command)
 	}
-	return setup.Sender{Config: f.config, Loaded: cmp.Or(running.Config, new(admin.ConfigStatus)).FileHash}, nil
-}
-
-func (f senderFiles) State(ctx context.Context, running admin.Status) (history.State, []string, error) {
-	sender, err := f.accepted(running)
-	if err != nil {
-		return history.State{}, nil, err
+	if ssh.Sudo {
+		flags += " --sudo"
 	}
-	return sender.State(ctx)
-}
-
-func (f senderFiles) Record(ctx context.Context, asked history.State, receivers []history.History) ([]string, error) {
-	return setup.RecordUpdate(ctx, f.config, asked, receivers)
-}
-
-func (f senderFiles) Bundle(ctx context.Context, running admin.Status, host string, peers []config.HostPeer) ([]byte, []string, error) {
-	sender, err := f.accepted(running)
-	if err != nil {
-		return nil, nil, err
-	}
-	return sender.Bundle(ctx, host, peers, f.force)
+	return flags
 }

@@ -36,7 +36,7 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 		return o
 	}
 	if lacksCAKey(file) {
-		o.warnings = []string{"this host lacks the CA key, so the change reaches no other host, and the next update overwrites it. " +
+		o.warnings = []string{"this host lacks the CA key, so the change reaches no other host, and updates fail while the hosts differ. " +
 			"Make the change on " + setup.ProbableKeyHolder(cfg.Host, peers)}
 		o.steps = []string{"First make the same change on the host with the CA key."}
 		return o
@@ -65,11 +65,26 @@ func shareRecord(file string) string {
 
 // savedRemovals returns the removed hosts in a state file, for when no process can be asked.
 func savedRemovals(stateFile string) (removed []admin.RemovedHost) {
-	state, _ := decision.ReadState(stateFile) // kuberelay check reports a file that cannot be read
-	for _, i := range state.Mesh {
-		if i.Kind == gossip.Remove && i.On {
+	for _, i := range savedDecisions(stateFile, gossip.Remove) {
+		if i.On {
 			removed = append(removed, admin.RemovedHost{Name: i.Name})
 		}
 	}
 	return removed
+}
+
+// savedDecisions returns the decisions of one kind in a state file, including withdrawn ones.
+func savedDecisions(stateFile string, kind gossip.IntentKind) []gossip.Intent {
+	state, _ := decision.ReadState(stateFile) // kuberelay check reports a file that cannot be read
+	return slices.DeleteFunc(state.Mesh, func(i gossip.Intent) bool { return i.Kind != kind })
+}
+
+// removedHosts returns the hosts that the host of a configuration file knows to be removed.
+func removedHosts(ctx context.Context, file string) []admin.RemovedHost {
+	cfg, err := readConfiguration(file)
+	if err != nil {
+		return nil // the caller reads the file too
+	}
+	status, _ := statusWithRemovals(ctx, cfg)
+	return status.RemovedHosts
 }

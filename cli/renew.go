@@ -2,9 +2,12 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,9 +41,13 @@ as a file or as - for standard input. The command installs the bundle's
 certificates, credentials and cluster CAs, and any missing files. With
 --with-config, it also installs the configuration and every file that it refers
 to, deletes the files of removed clusters and users, and lists the clients that
-it adds and removes. That overwrites this host's changes, which are saved in
-config.yaml.before. It refuses a bundle that lacks an update which this host has
-taken, and exits with 1 if kuberelay cannot reload or start with the new files.
+it adds and removes. The previous configuration is saved in config.yaml.before.
+It exits with 1 if kuberelay cannot reload or start with the new files.
+
+This host keeps what the bundle's sender has never had, such as a file that was
+changed here, and the command then exits with 1. If the bundle lacks an update
+that this host has taken, the command takes only the certificates, or nothing
+with --with-config.
 
 If the CA key is compromised, rotate the CA with --new-authority, and then run
 "kuberelay hosts update --new-authority". Every user then needs a new
@@ -133,12 +140,17 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	defer stop()
 	o.ForClients = localKubeconfig(ctx)
 	o.TrustFor = defaultTrust
+	if o.WithConfig {
+		o.RemovedHosts = removedHosts(ctx, o.Config)
+	}
 	r, err := setup.Renew(ctx, o)
 	if err != nil {
 		return err
 	}
 	text := hostupdate.RenewedLine + "\n  " + strings.Join(r.Changes, "\n  ") + "\n"
 	switch {
+	case len(r.Changes) == 0 && (len(r.Failures) > 0 || !r.Kept.IsEmpty()):
+		text = ""
 	case len(r.Changes) == 0:
 		text = hostupdate.UpToDateLine + "\n"
 	case creates:
@@ -147,13 +159,28 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 		text += afterRenewal(ctx, o.Config)
 	}
 	writeOutcome(s, r.Warnings, text)
+	if o.WithConfig {
+		err = useConfiguration(ctx, s, o.Config)
+	}
 	if len(r.Failures) > 0 {
-		return errors.New("not everything was renewed:\n  " + strings.Join(r.Failures, "\n  "))
+		err = errors.Join(errors.New("not everything was renewed:\n  "+strings.Join(r.Failures, "\n  ")), err)
 	}
-	if !o.WithConfig {
-		return nil
+	switch {
+	case r.Kept.IsEmpty():
+		return err
+	case err == nil && r.Report:
+		_, err = s.out.Write(r.Kept.Encode())
+		return cmp.Or(err, errNo)
 	}
-	return useConfiguration(ctx, s, o.Config)
+	return errors.Join(err, explainKept(r.Kept, o.Config))
+}
+
+// explainKept returns the error of a host that has kept something, for an operator who has passed the bundle by hand.
+func explainKept(kept history.Kept, file string) error {
+	dir, _ := filepath.Abs(filepath.Dir(file)) // the renewal has resolved the same path
+	return fmt.Errorf("this host has taken the bundle, but keeps what its sender has never had:\n%s"+
+		"Repeat on the sender what you want to keep. Then delete %s here, and pass a new bundle.\n"+
+		"See docs/changes.md#if-a-host-keeps-something", kept.Describe(), filepath.Join(dir, history.File))
 }
 
 // replyToQuestion tells kuberelay hosts update on another host which updates this one has.
@@ -163,6 +190,7 @@ func replyToQuestion(ctx context.Context, s streams, file string) error {
 		return err
 	}
 	printWarnings(s, warnings)
+	reply.Removed = removedHosts(ctx, file)
 	_, err = s.out.Write(reply.Encode())
 	return err
 }

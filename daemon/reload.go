@@ -48,10 +48,11 @@ func newReloader(b *base, h *host, e *enforce.Enforcer, f factories) *reloader {
 // reloadState describes the configuration file in force, and the last attempt to replace it. It is
 // immutable.
 type reloadState struct {
-	hash   string // of the file in force
-	loaded time.Time
-	at     time.Time // of the last attempt; zero if there was none
-	err    error     // why it was rejected
+	hash    string   // of the file in force
+	earlier []string // the hashes of the files before it, the oldest first
+	loaded  time.Time
+	at      time.Time // of the last attempt; zero if there was none
+	err     error     // why it was rejected
 
 	change admin.Change // the last reload that has changed something
 }
@@ -65,6 +66,9 @@ var (
 // reloadTimeout is how long a reload may take, as disks may be slow. It covers two lookups of all Unix users in
 // a directory that hangs, which take 12 s each.
 const reloadTimeout = 25 * time.Second
+
+// maxEarlierHashes bounds [admin.ConfigStatus.EarlierFileHashes].
+const maxEarlierHashes = 20
 
 // reloadAndAudit implements [Daemon.Reload].
 func (r *reloader) reloadAndAudit(ctx context.Context) (changed []string, err error) {
@@ -242,6 +246,9 @@ func (r *reloader) noteReload(hash string, err error) {
 	state := *r.state.Load()
 	state.at = now
 	state.err = err
+	if err == nil && hash != state.hash {
+		state.earlier = slices.Concat(state.earlier[max(0, len(state.earlier)-maxEarlierHashes+1):], []string{state.hash})
+	}
 	if err == nil {
 		state.hash = hash
 		state.loaded = now

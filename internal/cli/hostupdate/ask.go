@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
@@ -30,11 +31,11 @@ func (u *Update) prepare(ctx context.Context, targets []config.HostPeer) (ready 
 	if err != nil {
 		return nil, fmt.Errorf("cannot update %s: %w", namesOf(targets), err)
 	}
-	var histories []history.History
+	u.replies = make(map[string]history.Reply)
 	var ahead []history.Reply
 	ready, err = u.forEach(ctx, targets, func(ctx context.Context, p config.HostPeer) error {
 		reply, err := u.ask(ctx, p)
-		histories = append(histories, reply.History)
+		u.replies[p.Name] = reply
 		if own.WouldUndo(reply.State) {
 			ahead = append(ahead, reply)
 		}
@@ -45,21 +46,46 @@ func (u *Update) prepare(ctx context.Context, targets []config.HostPeer) (ready 
 		return nil, errors.New("interrupted, so no host was updated: run this command again")
 	case len(ahead) > 0 && !u.Force:
 		return nil, u.refusal(own, ahead)
-	case len(ready) == 0:
+	}
+	if ready = u.withoutRemoved(ready); len(ready) == 0 {
 		return nil, nil
 	}
-	for _, r := range ahead {
-		u.warn(fmt.Sprintf("--force undoes the updates that %s has taken and this host lacks; the last is of %s", r.Host, r.History.LastUpdate()))
+	var receivers []history.State
+	for _, p := range ready {
+		r := u.replies[p.Name]
+		receivers = append(receivers, r.State)
+		if own.WouldUndo(r.State) {
+			u.warn(fmt.Sprintf("--force undoes the updates that %s has taken and this host lacks; the last is of %s", r.Host, r.LastUpdate()))
+		}
 	}
-	if len(ahead) > 0 && len(ready) < len(u.Own.Peers) {
-		u.warn("later updates from this host undo them at the other hosts too, without --force")
-	}
-	warnings, err := u.Files.Record(ctx, own, histories)
+	warnings, err := u.Files.Record(ctx, own, receivers)
 	if err != nil {
 		return nil, fmt.Errorf("no host was updated: %w", err)
 	}
 	u.warn(warnings...)
 	return ready, nil
+}
+
+// withoutRemoved returns the hosts of which no reply says that they are removed. This host may have missed that, as
+// after a restore. The reply may be out of date or false, so a forced update of a named host goes on.
+func (u *Update) withoutRemoved(hosts []config.HostPeer) (rest []config.HostPeer) {
+	for _, p := range hosts {
+		i := slices.IndexFunc(hosts, func(witness config.HostPeer) bool {
+			return slices.ContainsFunc(u.replies[witness.Name].Removed, func(r admin.RemovedHost) bool {
+				return removes(r, p) && !slices.Contains(u.Restored, r.Name)
+			})
+		})
+		if i < 0 || u.Force && len(u.Names) > 0 {
+			rest = append(rest, p)
+			continue
+		}
+		u.removed = append(u.removed, p)
+		fmt.Fprintf(u.Out, "%s: skipped\n", p.Name)
+		u.report(fmt.Sprintf("%s gets no secrets, because %s says that it was removed, which this host has missed.\n"+
+			"  If it was: kuberelay hosts remove %s%s\n  Otherwise: %s",
+			p.Name, hosts[i].Name, message.ShellWord(p.Name), u.ConfigFlag, u.forceCommand(p.Name)))
+	}
+	return rest
 }
 
 func (u *Update) ownState(ctx context.Context) (history.State, error) {
@@ -83,7 +109,7 @@ func (u *Update) ask(ctx context.Context, p config.HostPeer) (history.Reply, err
 		return history.Reply{}, remoteError{fmt.Errorf("ssh leads to the host %q: check --ssh, DNS, and the name in that machine's host.yaml", reply.Host)}
 	case found:
 		if reply.HasKey {
-			u.warn(fmt.Sprintf("%s also has %s: keep it on one host, because an update from either undoes the other's unsent changes",
+			u.warn(fmt.Sprintf("%s also has %s: keep it on one host, because changes on both cannot be merged",
 				p.Name, authority.KeyFile))
 		}
 		return reply, nil
@@ -100,8 +126,8 @@ func (u *Update) refusal(own history.State, ahead []history.Reply) error {
 	var b strings.Builder
 	b.WriteString("no host was updated, because this host lacks updates that others have, as after a restore from a backup:\n")
 	for _, r := range ahead {
-		fmt.Fprintf(&b, "  %s: last update %s", r.Host, r.History.LastUpdate())
-		if own.DivergesFrom(r.State) {
+		fmt.Fprintf(&b, "  %s: last update %s", r.Host, r.LastUpdate())
+		if own.DivergesFrom(r.Position) {
 			b.WriteString("; it also lacks an update of this host")
 		}
 		b.WriteString("\n")
@@ -115,7 +141,7 @@ func (u *Update) refusal(own history.State, ahead []history.Reply) error {
 		getKey = "Unless that is this host, delete " + key + " here, and run there: kuberelay renew --new-authority" + u.ConfigFlag
 		flags = " --new-authority" + flags
 	}
-	if slices.ContainsFunc(ahead, func(r history.Reply) bool { return own.DivergesFrom(r.State) }) {
+	if slices.ContainsFunc(ahead, func(r history.Reply) bool { return own.DivergesFrom(r.Position) }) {
 		fmt.Fprintf(&b, "Otherwise, the histories have diverged. Choose this host, or one above that you trust. %s\n"+
 			"Repeat the other side's changes on it, and run there: kuberelay hosts update --force%s\n", getKey, flags)
 	} else {

@@ -3,6 +3,6 @@
 //
 // It first asks each host which updates it has taken, and stops if this host lacks one. It then pipes a bundle to
 // kuberelay renew on each host, over the system's ssh, so a host of any release that has that command can be updated.
-// Bundles stay in memory. Gossip only tells which hosts are removed, and whether they agree afterwards: whoever has
+// That host decides what it keeps. Bundles stay in memory. Gossip only tells which hosts are removed, and whether they agree afterwards: whoever has
 // the gossip key can claim to be a host, so only the host file says who gets secrets.
 package hostupdate

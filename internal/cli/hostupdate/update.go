@@ -6,19 +6,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
-)
-
-const (
-	// agreementTimeout is how long gossip may take to tell that a host has reloaded.
-	agreementTimeout = 15 * time.Second
-	pollInterval     = 100 * time.Millisecond
 )
 
 // NoOtherHost is the result of an update in an installation with one host.
@@ -31,14 +23,35 @@ type Process interface {
 }
 
 // Files are the files that this host sends. The methods that take the process's status fail unless that process has
-// accepted the files, and a host could start with them.
+// accepted the files.
 type Files interface {
 	// State returns the files' digest and history.
 	State(context.Context, admin.Status) (_ history.State, warnings []string, _ error)
 	// Record adds the update to the history, as [history.State.Merge] does. It fails if the state has changed.
-	Record(_ context.Context, _ history.State, receivers []history.History) (warnings []string, _ error)
-	// Bundle returns the bundle for a host. peers are the hosts that are not removed, beginning with this one.
-	Bundle(_ context.Context, _ admin.Status, host string, peers []config.HostPeer) (_ []byte, warnings []string, _ error)
+	Record(_ context.Context, _ history.State, receivers []history.State) (warnings []string, _ error)
+	// Bundle returns a new bundle.
+	Bundle(context.Context, admin.Status, Receiver) (Bundle, error)
+	// Unlist takes a host off the peers in a host file.
+	Unlist(_ context.Context, _ *config.Host, name string) error
+}
+
+// Receiver is the host for which a bundle is.
+type Receiver struct {
+	Name string
+	// Peers are the hosts that are not removed, beginning with the sender.
+	Peers []config.HostPeer
+	// Force makes the receiver take all of the bundle, whatever it has.
+	Force bool
+	// Keeps is as in [history.Reply].
+	Keeps bool
+}
+
+// Bundle is the input of kuberelay renew on another host.
+type Bundle struct {
+	Text     []byte
+	Warnings []string
+	// LeftOut describes the damaged files that the bundle lacks.
+	LeftOut []string
 }
 
 // Update is one run of kuberelay hosts update.
@@ -49,8 +62,12 @@ type Update struct {
 	Names []string
 	// NewAuthority also installs this host's CA.
 	NewAuthority bool
-	// Force also overwrites the updates that this host lacks.
+	// Force also overwrites what this host has never had.
 	Force bool
+	// Restored are the gossip names of the hosts whose removal this host knows to be undone.
+	Restored []string
+	// SSHFlags are the flags that say how to log in, in a shell, each after a space.
+	SSHFlags string
 	// ConfigFlag is the flag that names the configuration file in a shell, after a space; "" for the default file.
 	ConfigFlag string
 
@@ -63,6 +80,11 @@ type Update struct {
 
 	warned []string
 	failed []string // the names of the hosts that could not be asked or updated
+	// problems say what else is left to do, each once.
+	problems []string
+	replies  map[string]history.Reply // by the host's name
+	// removed are the hosts that only other hosts know to be removed.
+	removed []config.HostPeer
 }
 
 // Run reloads this host, asks all hosts for their updates, updates one after the other, and waits until they agree.
@@ -79,14 +101,18 @@ func (u *Update) Run(ctx context.Context) error {
 	if _, err := u.Process.Reload(ctx, false); err != nil {
 		return fmt.Errorf("no host was updated, because this host cannot reload its configuration: %w", err)
 	}
-	var problems []error
+	u.unlistRemoved(ctx, status)
 	if len(u.Names) == 0 {
-		problems = u.reportUnlisted(status)
+		u.reportUnlisted(status)
 	}
 	var updated []config.HostPeer
 	ready, err := u.prepare(ctx, targets)
 	if err == nil {
 		updated, err = u.forEach(ctx, ready, u.updateHost)
+	}
+	var problems []error
+	for _, text := range u.problems {
+		problems = append(problems, errors.New(text))
 	}
 	if len(u.failed) > 0 {
 		problems = append(problems, fmt.Errorf("the update of %s has failed: correct the cause above, and run this command again",
@@ -104,22 +130,36 @@ func (u *Update) Run(ctx context.Context) error {
 	return nil
 }
 
-// reportUnlisted names the hosts that get no bundle, and returns an error for each one that is alive.
-func (u *Update) reportUnlisted(s admin.Status) (problems []error) {
+// unlistRemoved takes the hosts that were removed elsewhere off this host's list. A removed host can undo what gossip
+// says of it, and would then get secrets again.
+func (u *Update) unlistRemoved(ctx context.Context, s admin.Status) {
+	for _, p := range u.Own.Peers {
+		if !isRemoved(p, s) {
+			continue
+		}
+		if err := u.Files.Unlist(ctx, u.Own, p.Name); err != nil {
+			u.warn(fmt.Sprintf("%s is removed, but gets secrets again if it undoes that: take it off the peers in %s: %v", p.Name, u.Own.Path, err))
+		} else {
+			fmt.Fprintf(u.Err, "%s (%s) was removed from the installation, so %s no longer lists it\n", p.Name, p.Address, u.Own.Path)
+		}
+	}
+}
+
+// reportUnlisted names the hosts that get no bundle. Each one that is alive is a problem.
+func (u *Update) reportUnlisted(s admin.Status) {
 	for _, p := range unlisted(u.Own, s) {
 		name := message.ShellWord(message.OneLine(p.Name))
 		fmt.Fprintf(u.Out, "%s: skipped\n", name)
-		problem := fmt.Errorf("%s is known from gossip, but is not in %s, so it gets no secrets.\n"+
+		problem := fmt.Sprintf("%s is known from gossip, but is not in %s, so it gets no secrets.\n"+
 			"  If it is your host, list it: kuberelay hosts add --replace %[1]s --address=%[3]s%[4]s > /dev/null\n"+
 			"  Otherwise remove it, and rotate the gossip key: kuberelay hosts remove %[1]s%[4]s",
 			name, u.Own.Path, message.ShellWord(message.OneLine(addressOf(p))), u.ConfigFlag)
 		if p.State == admin.PeerAlive {
-			problems = append(problems, problem)
+			u.report(problem)
 		} else {
-			fmt.Fprintln(u.Err, "warning:", problem)
+			u.warn(problem)
 		}
 	}
-	return problems
 }
 
 // remoteError is the failure of one host. Any other error is this host's, and would recur for the next one.
@@ -134,6 +174,8 @@ func (u *Update) forEach(
 		switch err := do(ctx, p); {
 		case err == nil:
 			succeeded = append(succeeded, p)
+		case errors.Is(err, errKept):
+			// The host has its line and its problem already.
 		case ctx.Err() != nil:
 			return succeeded, fmt.Errorf("interrupted, so %s may be out of date: run this command again", namesOf(hosts[i:]))
 		case errors.As(err, new(remoteError)):
@@ -144,6 +186,15 @@ func (u *Update) forEach(
 		}
 	}
 	return succeeded, nil
+}
+
+// report notes problems, with which the command exits at its end.
+func (u *Update) report(problems ...string) {
+	for _, problem := range problems {
+		if !slices.Contains(u.problems, problem) {
+			u.problems = append(u.problems, problem)
+		}
+	}
 }
 
 // warn prints each warning once.
@@ -162,53 +213,4 @@ func namesOf(hosts []config.HostPeer) string {
 		names = append(names, p.Name)
 	}
 	return message.List(names)
-}
-
-// awaitAgreement waits until the hosts that are in contact have this host's configuration.
-func (u *Update) awaitAgreement(ctx context.Context, hosts []config.HostPeer) error {
-	deadline := time.Now().Add(agreementTimeout)
-	for {
-		status, err := u.Process.Status(ctx)
-		if err != nil {
-			return fmt.Errorf("cannot tell whether the hosts agree: %w", err)
-		}
-		differences := differencesOf(hosts, status)
-		switch {
-		case differences == nil:
-			u.reportAgreement(hosts, status)
-			return nil
-		case !time.Now().Before(deadline):
-			return fmt.Errorf("%w\nRun kuberelay doctor on each host that differs", differences)
-		}
-		select {
-		case <-ctx.Done():
-			return errors.New("interrupted before the hosts agreed: see kuberelay status")
-		case <-time.After(pollInterval):
-		}
-	}
-}
-
-func differencesOf(hosts []config.HostPeer, s admin.Status) error {
-	var all []error
-	for _, p := range hosts {
-		peer, _ := livePeer(p, s)
-		if text := configdiff.FromPeer(s, peer, time.Now()); text != "" {
-			all = append(all, errors.New(message.OneLine(text)))
-		}
-	}
-	return errors.Join(all...)
-}
-
-func (u *Update) reportAgreement(hosts []config.HostPeer, s admin.Status) {
-	var agreeing []config.HostPeer
-	for _, p := range hosts {
-		if _, live := livePeer(p, s); live {
-			agreeing = append(agreeing, p)
-		} else {
-			fmt.Fprintf(u.Err, "warning: %s has taken its files, but is not in contact with this host, so the two were not compared: see kuberelay status\n", p.Name)
-		}
-	}
-	if len(agreeing) > 0 {
-		fmt.Fprintf(u.Out, "This host agrees with %s.\n", namesOf(agreeing))
-	}
 }

@@ -33,6 +33,8 @@ type AddOptions struct {
 type Added struct {
 	Host     *config.Host
 	Warnings []string
+	// LeftOut describes the damaged files that the bundle lacks. That is a failure.
+	LeftOut []string
 	// Proxies are the egress proxies in the clusters' kubeconfigs. The new host uses them too.
 	Proxies []EgressProxy
 	// OthersLackIt is true if the installation has further hosts, which do not list the new one yet.
@@ -68,13 +70,15 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if own := (config.HostPeer{Name: cfg.Host.Name, Address: cfg.Host.Address}); !o.removed(own) {
 		others = slices.Insert(others, 0, own)
 	}
-	b, err := collectBundle(o.Config, text, cfg, a, r.Host, others)
+	files := hostFiles{o.Config, text, cfg}
+	b, leftOut, err := files.collectBundle(a, r.Host, others)
 	if err != nil {
 		return r, err
 	}
-	if err := b.checkContexts(cfg); err != nil {
+	if err := cmp.Or(b.checkContexts(cfg), b.checkStarts()); err != nil {
 		return r, err
 	}
+	r.LeftOut = leftOut
 	b.addServers(o.Config, cfg)
 	r.Warnings = append(b.warnings(), b.addRecord()...)
 	if _, known := o.Known[r.Host.Node()]; o.Replace && !known && !o.isMember(cfg.Host, r.Host) {
@@ -93,13 +97,13 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, err
 	}
 	saved, _ := history.Read(b.ConfigDirectory) // addHistory warns
-	r.Warnings = append(r.Warnings, b.addHistory(cfg)...)
+	r.Warnings = append(r.Warnings, b.addHistory(files, loadedHashes(runningConfig(ctx, cfg.Admin.ControlSocket), o.Config))...)
 	encoded, err := b.encode()
 	if err == nil {
 		err = o.Print(encoded)
 	}
 	if err != nil {
-		saveHistory(b.ConfigDirectory, secretsOwner(o.Config, cfg), saved) // if it fails, so has addHistory
+		saveRecord(b.ConfigDirectory, secretsOwner(o.Config, cfg), b.record(), saved) // if it fails, so has addHistory
 		return r, errors.Join(err, undo())
 	}
 	return r, nil

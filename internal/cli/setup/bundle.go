@@ -58,6 +58,15 @@ type bundle struct {
 	Sender *history.State `json:"sender,omitempty"`
 	// Force tells the receiver not to compare that with its own. It is no flag, which an earlier release would refuse.
 	Force bool `json:"force,omitempty"`
+
+	// Nor does v0.15.0 know the following ones.
+
+	// Versions are those that the sender has had of the files and of the hosts.
+	Versions *history.Versions `json:"versions,omitempty"`
+	// Damaged are the names of the files that the sender has left out.
+	Damaged []string `json:"damaged,omitempty"`
+	// Report tells the receiver that the sender reads its output, and explains what it keeps.
+	Report bool `json:"report,omitempty"`
 }
 
 type bundlePeer struct {
@@ -120,6 +129,11 @@ func (b *bundle) confined() bool {
 			if !filepath.IsLocal(name) {
 				return false
 			}
+		}
+	}
+	for name := range b.Versions.Clone().Files {
+		if !filepath.IsLocal(name) {
+			return false
 		}
 	}
 	outside := func(f bundleFile) bool { return !filepath.IsLocal(f.Name) }

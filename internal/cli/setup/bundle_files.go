@@ -11,6 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
@@ -25,17 +27,32 @@ func emptyBundle(configPath string, text []byte, cfg *config.Configuration) *bun
 	}
 }
 
-// collectBundle collects the files for the host h, whose peers are given.
-func collectBundle(
-	configPath string, text []byte, cfg *config.Configuration, a *authority.Authority, h *config.Host, peers []config.HostPeer,
-) (*bundle, error) {
-	b := emptyBundle(configPath, text, cfg)
+// collectBundle collects the files for the host h, whose peers are given. leftOut describes the damaged files.
+func (f hostFiles) collectBundle(a *authority.Authority, h *config.Host, peers []config.HostPeer) (_ *bundle, leftOut []string, _ error) {
+	b := emptyBundle(f.path, f.text, f.cfg)
 	b.Name = h.Name
 	b.Address = h.Address
 	for _, p := range peers {
 		b.Peers = append(b.Peers, bundlePeer(p))
 	}
-	return b, errors.Join(b.addCertificates(cfg, a, h), b.addFiles(cfg, a))
+	d := findDamage(f.path, f.cfg)
+	err := errors.Join(b.addCertificates(f.cfg, a, h), b.addFiles(f.cfg, a, d))
+	for _, name := range b.Damaged {
+		if path := filepath.Join(b.ConfigDirectory, name); d[path] != nil {
+			leftOut = append(leftOut, d.describe(path))
+		}
+	}
+	return b, leftOut, err
+}
+
+// checkStarts returns an error if the bundle lacks the record of starting clusters, because that is damaged. A receiver
+// of v0.15.0 would delete its good copy.
+func (b *bundle) checkStarts() error {
+	if !slices.Contains(b.Damaged, startsFile) {
+		return nil
+	}
+	_, err := readStarts(b.ConfigDirectory)
+	return err
 }
 
 func directoryOf(path string) string {
@@ -97,42 +114,44 @@ func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authori
 	return nil
 }
 
-// addFiles adds the files that are the same on all hosts. a is nil if the bundle will not be sent.
-func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) error {
+// addFiles adds the files that are the same on all hosts, except damaged ones. a is nil if the bundle will not be sent.
+func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d damage) error {
 	hasKey := func([]byte) bool { return false }
 	if a != nil {
 		keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
 		hasKey = func(content []byte) bool { return bytes.Contains(content, keyLine) }
 	}
-	if _, err := readStarts(b.ConfigDirectory); err != nil { // it would replace the other host's good copy
-		return err
+	added := map[string]bool{"": true}
+	withKeys := verbatimFiles(cfg)
+	for _, c := range hostCertificates(cfg) {
+		added[c.certFile] = b.has(c.certFile)
+		added[c.keyFile] = b.has(c.keyFile)
+		withKeys = append(withKeys, c.keyFile)
 	}
-	paths := append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile))
-	for _, name := range []string{portsFile, startsFile} {
-		if record := filepath.Join(b.ConfigDirectory, name); fileExists(record) {
-			paths = append(paths, record)
-		}
-	}
-	for _, path := range paths {
+	needsKey := filestate.NewSet(withKeys)
+	renewable := renewableFiles(b.ConfigDirectory, cfg)
+	for _, path := range bundledPaths(b.ConfigDirectory, cfg) {
 		name, inside := b.name(path)
-		if path == "" || b.has(path) {
+		if added[path] {
 			continue
 		}
+		added[path] = true
 		if !inside {
 			b.Needs = append(b.Needs, path)
 			continue
 		}
-		content, err := os.ReadFile(path)
+		if d[path] != nil || d.hasAny(renewable[path]) { // a certificate must not meet another one's key
+			b.leaveOut(name)
+			continue
+		}
+		content, err := bounded.ReadFile(path)
 		if err != nil {
 			return fmt.Errorf("cannot read a file that the configuration names: %w", err)
-		}
-		if len(bytes.TrimSpace(content)) == 0 && containsFile(verbatimFiles(cfg), path) {
-			return fmt.Errorf("%s is empty, and would replace the other host's copy: restore it first, for example from that host", path)
 		}
 		if name == authority.KeyFile || hasKey(content) {
 			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
 		}
-		if pemcert.HasKey(content) && isOnlyCAFile(cfg, path) {
+		if pemcert.HasKey(content) && !needsKey.Contains(path) {
 			if containsFile(clusterCAFiles(cfg), path) {
 				return fmt.Errorf("%s is a cluster's CA file, and also contains a private key, which the new host must not get: "+
 					"remove the key from that file, here and on all other hosts", path)
@@ -147,11 +166,27 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 	return nil
 }
 
+// leaveOut lists a damaged file. A receiver has to have its own copy, unless it can serve without that file.
+func (b *bundle) leaveOut(name string) {
+	b.Damaged = append(b.Damaged, name)
+	if name != portsFile && name != startsFile {
+		b.Needs = append(b.Needs, filepath.Join(b.ConfigDirectory, name))
+	}
+}
+
+// foreignNeeds returns the paths that the operator must provide, apart from those of damaged files.
+func (b *bundle) foreignNeeds() []string {
+	return slices.DeleteFunc(slices.Clone(b.Needs), func(path string) bool {
+		name, _ := b.name(path)
+		return slices.Contains(b.Damaged, name)
+	})
+}
+
 var loopbackServer = lazyregexp.New(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
 
 // warnings returns what the operator has to do on the new host.
 func (b *bundle) warnings() (all []string) {
-	for _, path := range b.Needs {
+	for _, path := range b.foreignNeeds() {
 		if isFromSystemd(path) {
 			all = append(all, fmt.Sprintf("%s is not in the bundle: pass it to the new host's service with LoadCredential=", path))
 			continue

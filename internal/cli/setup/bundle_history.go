@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"errors"
@@ -18,22 +19,16 @@ import (
 // and what a receiver protects by itself: the host's certificates, and the lifetime of a cluster's token. It also
 // leaves out the peers, or a host that has missed only the join of another could not take over.
 func (b *bundle) digest(cfg *config.Configuration) string {
-	var certificates, tokens []string
-	for _, c := range hostCertificates(cfg) {
-		certificates = append(certificates, c.certFile, c.keyFile)
-	}
-	for i := range cfg.Clusters {
-		_, token := clusterFiles(b.ConfigDirectory, entryName(&cfg.Clusters[i]))
-		tokens = append(tokens, token)
-	}
+	tokens := clusterTokens(b.ConfigDirectory, cfg)
+	routine := routineFiles(b.ConfigDirectory, cfg)
 	sum := sha256.New()
 	fmt.Fprintln(sum, checksum(b.Config.Content))
 	for _, f := range slices.SortedFunc(slices.Values(b.Files), func(a, b bundleFile) int { return cmp.Compare(a.Name, b.Name) }) {
 		path := filepath.Join(b.ConfigDirectory, f.Name)
-		if slices.Contains(tokens, path) {
+		if tokens[path] {
 			f.Content = withoutLifetime(f.Content)
 		}
-		if !slices.Contains(certificates, path) {
+		if tokens[path] || !routine[path] {
 			fmt.Fprintln(sum, checksum(f.Content), f.Name)
 		}
 	}
@@ -50,52 +45,57 @@ func withoutLifetime(token []byte) []byte {
 	return []byte(c.accountUID() + " " + c.header.KeyID)
 }
 
-// stateWith returns the state of the host whose configuration is in dir, and whose files have a digest.
-func stateWith(dir, digest string) (_ history.State, warnings []string) {
-	h, err := history.Read(dir)
-	if err != nil {
-		warnings = []string{err.Error()}
+// digest returns the [history.State.Digest] of a host.
+func (f hostFiles) digest(d damage) string {
+	b := emptyBundle(f.path, f.text, f.cfg)
+	if b.addFiles(f.cfg, nil, d) != nil {
+		return ""
 	}
-	return history.State{Digest: digest, History: h}, warnings
+	return b.digest(f.cfg)
 }
 
 // state returns the state of a host that may have lost files, which a bundle would restore.
 func (f hostFiles) state() (_ history.State, warnings []string) {
-	b := emptyBundle(f.path, f.text, f.cfg)
-	if b.addFiles(f.cfg, nil) != nil {
-		return stateWith(b.ConfigDirectory, "")
-	}
-	return stateWith(b.ConfigDirectory, b.digest(f.cfg))
+	saved, warnings := readRecord(filepath.Dir(f.path))
+	return history.State{Digest: f.digest(findDamage(f.path, f.cfg)), Position: saved.Position}, warnings
 }
 
-// addHistory records a change of the bundle's files in this host's history, and adds that to the bundle.
-func (b *bundle) addHistory(cfg *config.Configuration) (warnings []string) {
-	state, damaged := stateWith(b.ConfigDirectory, b.digest(cfg))
-	state.History, warnings = extendHistory(filepath.Join(b.ConfigDirectory, b.Config.Name), cfg, state.History, state.Next())
-	b.Sender = &state
+func readRecord(dir string) (_ history.Record, warnings []string) {
+	saved, err := history.Read(dir)
+	if err != nil {
+		warnings = []string{err.Error()}
+	}
+	return saved, warnings
+}
+
+// addHistory records the bundle's files as an update of this host, and adds the record to the bundle. If it cannot
+// write, it adds the saved one: receivers that had the new one would refuse this host's next update. loaded is as for
+// [history.Log.WithLoaded].
+func (b *bundle) addHistory(f hostFiles, loaded []string) (warnings []string) {
+	saved, damaged := readRecord(b.ConfigDirectory)
+	digest := b.digest(f.cfg)
+	next := saved.WithHistory(history.State{Digest: digest, Position: saved.Position}.Next())
+	next.Versions = b.notedVersions(saved.Versions, f.cfg, loaded)
+	if warnings = saveRecord(b.ConfigDirectory, secretsOwner(f.path, f.cfg), saved, next); warnings != nil {
+		next = history.Record{Position: saved.Position, Versions: unsavedVersions(saved.Versions, next.Versions)}
+	}
+	b.Sender = &history.State{Digest: digest, History: next.History}
+	b.Versions = next.Versions
 	return append(damaged, warnings...)
 }
 
-// extendHistory replaces the saved history by a longer one, and returns the history to send. If it cannot write, that
-// is the saved one: receivers that had the longer one would refuse this host's next update.
-func extendHistory(configPath string, cfg *config.Configuration, saved, next history.History) (_ history.History, warnings []string) {
-	if len(next) == len(saved) {
-		return saved, nil
-	}
-	if warnings = saveHistory(filepath.Dir(configPath), secretsOwner(configPath, cfg), next); warnings != nil {
-		return saved, warnings
-	}
-	return next, nil
-}
-
-// saveHistory replaces the history in a directory. The file is private, because its IDs are derived from secrets.
-func saveHistory(dir string, owner *Owner, h history.History) (warnings []string) {
+// saveRecord replaces the saved record in a directory, if the next one differs. The file is private, because its IDs
+// and hashes are derived from secrets.
+func saveRecord(dir string, owner *Owner, saved, next history.Record) (warnings []string) {
 	path := filepath.Join(dir, history.File)
 	var err error
-	if len(h) > 0 {
-		err = saveFile(owner, path, true, h.Encode())
-	} else if err = os.Remove(path); errors.Is(err, fs.ErrNotExist) {
-		err = nil
+	switch text := next.Encode(); {
+	case len(next.History) == 0 && next.Versions == nil:
+		if err = os.Remove(path); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+	case !bytes.Equal(text, saved.Encode()):
+		err = saveFile(owner, path, true, text)
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("the update is not recorded in %s, so an older copy of a host could undo it: %v", path, err)}
@@ -103,24 +103,30 @@ func saveHistory(dir string, owner *Owner, h history.History) (warnings []string
 	return nil
 }
 
-// checkHistory returns an error if a bundle would undo an update that this host has taken. A bundle of an earlier
-// release has no history, and passes.
-func (r *renewal) checkHistory(b *bundle) error {
-	own, warnings := hostFiles{r.Config, r.text, r.old}.state()
-	r.Warnings = append(r.Warnings, warnings...)
-	if b.Sender == nil || b.Force || !b.Sender.WouldUndo(own) {
-		return nil
-	}
+// refuseOlder returns the error for a bundle that would undo an update that this host has taken.
+func (r *renewal) refuseOlder() error {
 	return fmt.Errorf("nothing was changed, because the bundle lacks updates that this host has taken; the last is of %s. "+
 		"Its sender may have been restored from a backup: see docs/changes.md#if-an-update-is-refused. "+
-		"To undo those updates on purpose, delete %s here, and try again", own.History.LastUpdate(), filepath.Join(r.dir, history.File))
+		"To undo those updates on purpose, delete %s here, and try again", r.saved.LastUpdate(), filepath.Join(r.dir, history.File))
 }
 
-// history returns the history of a host that has installed the bundle. It is empty if the sender runs an earlier
-// release, because nobody knows which updates its files include.
-func (b *bundle) history() history.History {
+// record returns the sender's record, or as much of it as its release sends.
+func (b *bundle) record() history.Record {
 	if b.Sender == nil {
-		return nil
+		return history.Record{}
 	}
-	return b.Sender.History
+	return history.Record{History: b.Sender.History, Versions: b.Versions}
+}
+
+// firstRecord returns the record of a host that has joined with the bundle, and has its files in dir.
+func (b *bundle) firstRecord(dir string) history.Record {
+	first := b.record()
+	if first.Versions == nil {
+		return first
+	}
+	first.Versions = first.Versions.Clone()
+	for name, l := range first.Versions.Files {
+		first.Versions.Files[name] = l.As(hashOfFile(filepath.Join(dir, name)))
+	}
+	return first
 }

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -38,18 +40,43 @@ func (b *bundle) takeRecord(dir string) (warnings []string) {
 func (r *renewal) prepareTakeover(b *bundle) {
 	r.Warnings = append(r.Warnings, b.takeRecord(r.dir)...)
 	if r.WithConfig {
-		r.Warnings = append(r.Warnings, saveHistory(r.dir, secretsOwner(r.Config, r.cfg), b.history())...)
-		r.takePeers(b.host().Peers)
+		r.takePeers(b)
 		r.dropUnsentStarts(b)
+	}
+	if !r.behind {
+		r.saveUpdate(b)
 	}
 }
 
-// takePeers replaces the peers in the host file. It keeps no other, because a removed host must get no secrets after
-// a takeover.
-func (r *renewal) takePeers(peers []config.HostPeer) {
+// takePeers replaces the peers in the host file, except those that the sender has never had. It keeps no host that is
+// known to be removed, because that must get no secrets after a takeover.
+func (r *renewal) takePeers(b *bundle) {
+	peers := b.host().Peers
+	for _, own := range hostupdate.Targets(r.old.Host, admin.Status{RemovedHosts: r.RemovedHosts}) {
+		isReplaced := slices.ContainsFunc(peers, func(p config.HostPeer) bool { return p.Address == own.Address })
+		if isReplaced || r.overwrite || r.sent.Hosts[own.Name].Includes(r.own.Hosts[own.Name]) {
+			continue
+		}
+		r.Kept.Peers = append(r.Kept.Peers, own)
+		delete(r.sent.Hosts, own.Name)
+		if i := slices.IndexFunc(peers, func(p config.HostPeer) bool { return p.Name == own.Name }); i >= 0 {
+			peers[i] = own
+		} else {
+			peers = append(peers, own)
+		}
+	}
+	if r.replacePeers(peers) {
+		for name, sent := range r.sent.Hosts {
+			r.own.Hosts[name] = r.merged(r.own.Hosts[name], sent)
+		}
+	}
+}
+
+// replacePeers reports whether the host file has the given peers now.
+func (r *renewal) replacePeers(peers []config.HostPeer) bool {
 	own := r.cfg.Host
 	if slices.Equal(own.Peers, peers) {
-		return
+		return true
 	}
 	// The sender has to be first: see [ProbableKeyHolder]. Entries that are in place keep their comments.
 	var inPlace, names []string
@@ -68,7 +95,8 @@ func (r *renewal) takePeers(peers []config.HostPeer) {
 	misplaced := func(p config.HostPeer) bool { return !slices.Contains(inPlace, p.Name) }
 	if _, err := editPeers(own.Path, misplaced, peers...); err != nil {
 		r.warn("cannot update the peers in %s: %v. Before this host takes over, make them %s", own.Path, err, list)
-		return
+		return false
 	}
 	r.Changes = append(r.Changes, fmt.Sprintf("%s lists %s", own.Path, list))
+	return true
 }

@@ -43,8 +43,6 @@ func (c claims) expires() time.Time {
 	return time.Unix(c.Expiry, 0)
 }
 
-func (c claims) expired() bool { return c.Expiry != 0 && c.expires().Before(time.Now()) }
-
 // accountUID returns the UID of the token's service account.
 func (c claims) accountUID() string {
 	return cmp.Or(c.Kubernetes.ServiceAccount.UID, c.SecretsAccountUID)

@@ -68,7 +68,7 @@ func accountIn(path string) *Account {
 
 // deleteUnused deletes the kubeconfigs and tokens that kuberelay has written for clusters and users
 // that are gone from a configuration file. It keeps the operator's own files, and warns of secrets in them.
-func (s *siblings) deleteUnused(old, next *config.Configuration) (Deletion, []string) {
+func (s *siblings) deleteUnused(old, next *config.Configuration, mayDelete func(path string) bool) (Deletion, []string) {
 	dir := filepath.Dir(s.file)
 	named := sharedFiles(next)
 	unused := unusedUserCredentials(dir, named)
@@ -86,7 +86,7 @@ func (s *siblings) deleteUnused(old, next *config.Configuration) (Deletion, []st
 			}
 		}
 	}
-	deletion, warnings := s.deleteFiles(old, unused)
+	deletion, warnings := s.deleteFiles(old, unused, mayDelete)
 	accountedFor := filestate.NewSet(slices.Concat(named, unused, next.SecretFiles()))
 	for _, path := range old.SecretFiles() {
 		if !fileExists(path) || accountedFor.Contains(path) {

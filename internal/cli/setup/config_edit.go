@@ -17,8 +17,8 @@ type configEdit struct {
 	oldText   []byte
 	old       *config.Configuration
 	siblings  *siblings
-	disk      *disk // writes the command's files
-	unlock    func()
+	disk      *disk  // writes the command's files
+	release   func() // releases the lock
 }
 
 func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
@@ -26,19 +26,25 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 		return nil, err
 	}
 	e := &configEdit{path: path, dir: filepath.Dir(path)}
-	if e.unlock, err = lockClusters(ctx, path); err != nil {
+	if e.release, err = lockClusters(ctx, path); err != nil {
 		return nil, err
 	}
 	if e.oldText, e.old, err = readConfiguration(path); err == nil {
 		e.document, err = parseDocument(e.oldText)
 	}
 	if err != nil {
-		e.unlock()
+		e.release()
 		return nil, err
 	}
 	e.siblings = findSiblings(ctx, path, e.old)
 	e.disk = &disk{owner: secretsOwner(path, e.old), before: newSnapshot(path, e.oldText, replaceableFiles(e.dir, e.old)...)}
 	return e, nil
+}
+
+// unlock ends the edit.
+func (e *configEdit) unlock() {
+	e.noteReplaced()
+	e.release()
 }
 
 // result returns the edited file as text and parsed.

@@ -22,7 +22,8 @@ type Deletion struct {
 
 // deleteFiles deletes files that the configuration no longer needs, unless a sibling uses them. A copy
 // of the configuration does not preserve the files that old named, or a removed user's credential would stay.
-func (s *siblings) deleteFiles(old *config.Configuration, paths []string) (d Deletion, warnings []string) {
+// mayDelete, unless nil, has the last word.
+func (s *siblings) deleteFiles(old *config.Configuration, paths []string, mayDelete func(path string) bool) (d Deletion, warnings []string) {
 	named := filestate.NewSet(sharedFiles(old))
 	for _, path := range paths {
 		usesIt := func(other sibling) bool { return other.uses(path) }
@@ -34,6 +35,9 @@ func (s *siblings) deleteFiles(old *config.Configuration, paths []string) (d Del
 			if s.ambiguous && user.sameInstance {
 				d.Undecided = append(d.Undecided, path)
 			}
+			continue
+		}
+		if mayDelete != nil && !mayDelete(path) {
 			continue
 		}
 		target := linkTarget(path)

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 )
 
 // JoinOptions say where to install a bundle.
@@ -106,7 +107,8 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 			return r, err
 		}
 	}
-	r.Warnings = slices.Concat(r.Warnings, b.takeRecord(layout.Config), saveHistory(layout.Config, layout.Owner, b.history()))
+	r.Warnings = slices.Concat(r.Warnings, b.takeRecord(layout.Config),
+		saveRecord(layout.Config, layout.Owner, history.Record{}, b.firstRecord(layout.Config)))
 	return r, nil
 }
 

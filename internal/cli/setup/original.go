@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -23,6 +24,8 @@ const statusTimeout = 5 * time.Second
 type siblings struct {
 	file string
 	all  []sibling
+	// running is the configuration of the instance's process; nil if none responds.
+	running *admin.ConfigStatus
 	// original is the path of the original if file is known to be a copy, and "" otherwise.
 	original string
 	// ambiguous is true if several files configure the instance, and any of them may be the original.
@@ -31,8 +34,8 @@ type siblings struct {
 
 // findSiblings returns the siblings of a file whose content is cfg.
 func findSiblings(ctx context.Context, file string, cfg *config.Configuration) *siblings {
-	s := &siblings{file: file, all: siblingsOf(file)}
-	original, known := originalOf(ctx, file, cfg)
+	s := &siblings{file: file, all: siblingsOf(file), running: runningConfig(ctx, cfg.Admin.ControlSocket)}
+	original, known := originalOf(file, cfg, cmp.Or(s.running, new(admin.ConfigStatus)).File)
 	isOriginal := known && filestate.SameFile(original.path, file)
 	if known && !isOriginal {
 		s.original = original.path
@@ -49,10 +52,10 @@ func findSiblings(ctx context.Context, file string, cfg *config.Configuration) *
 	return s
 }
 
-// originalOf returns the original of the instance that a file configures, which may be that file.
-func originalOf(ctx context.Context, file string, cfg *config.Configuration) (_ sibling, known bool) {
+// originalOf returns the original of the instance that a file configures, which may be that file. loaded is the
+// file of the running process, or "".
+func originalOf(file string, cfg *config.Configuration, loaded string) (_ sibling, known bool) {
 	dir := filepath.Dir(file)
-	loaded := loadedFile(ctx, cfg.Admin.ControlSocket)
 	if loaded != "" && !filepath.IsAbs(loaded) { // the process's working directory is not known
 		loaded = filepath.Join(dir, filepath.Base(loaded))
 	}
@@ -67,20 +70,17 @@ func originalOf(ctx context.Context, file string, cfg *config.Configuration) (_ 
 	return sibling{}, false
 }
 
-// loadedFile returns the configuration file of the process at a control socket; "" if none responds.
-func loadedFile(ctx context.Context, socket string) string {
+// runningConfig returns the configuration of the process at a control socket; nil if none responds.
+func runningConfig(ctx context.Context, socket string) *admin.ConfigStatus {
 	if socket == "" {
-		return ""
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	client := admin.NewClient(socket)
 	defer client.Close()
-	status, err := client.Status(ctx)
-	if err != nil || status.Config == nil {
-		return ""
-	}
-	return status.Config.File
+	status, _ := client.Status(ctx)
+	return status.Config
 }
 
 // mayBeCopy reports whether another file is, or may be, the original.

@@ -63,7 +63,7 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	}
 	_, token := clusterFiles(dir, o.Name)
 	r.Account = accountIn(token)
-	r.Deletion, r.Warnings = e.siblings.deleteUnused(old, r.Configuration)
+	r.Deletion, r.Warnings = e.siblings.deleteUnused(old, r.Configuration, nil)
 	return r, nil
 }
 

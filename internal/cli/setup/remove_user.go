@@ -85,7 +85,7 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 	if err := e.disk.replaceAfter([]replacement{file}, revoke); err != nil {
 		return r, errors.Join(err, e.disk.undo())
 	}
-	r.Deletion, r.Warnings = e.siblings.deleteFiles(e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)))
+	r.Deletion, r.Warnings = e.siblings.deleteFiles(e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)), nil)
 	r.Warnings = append(r.Warnings, e.recordStart(r.Client, "")...)
 	r.warnOfUsedCredentials()
 	if isUnixUser(&e.old.Clients[client]) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +17,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
@@ -44,6 +47,8 @@ type RenewOptions struct {
 	// NewAuthority replaces the installation's CA with the CA in Bundle or, if Bundle is nil, with a newly
 	// created CA. It cannot be combined with WithConfig or SelfSigned.
 	NewAuthority bool
+	// RemovedHosts are those that this host knows of. With WithConfig, it keeps none of them among its peers.
+	RemovedHosts []admin.RemovedHost
 }
 
 // Renewed says what was renewed.
@@ -52,9 +57,13 @@ type Renewed struct {
 	Changes []string
 	// Warnings say what was not renewed, and what is left to do.
 	Warnings []string
-	// Failures name the tokens and CAs of the administrator's cluster that could not be renewed, and the
-	// remedies. The rest is renewed all the same, and kuberelay renew exits with 1.
+	// Failures name the certificates, tokens and CAs that could not be renewed, and the remedies. The rest is
+	// renewed all the same, and kuberelay renew exits with 1.
 	Failures []string
+	// Kept is what a bundle has not replaced, because its sender has never had it. That is a failure too.
+	Kept history.Kept
+	// Report is true if the sender explains Kept to the operator.
+	Report bool
 }
 
 // externalCAWarning is the warning about a certificate of another CA.
@@ -71,9 +80,10 @@ type renewal struct {
 	siblings *siblings
 	disk     disk
 	files    []replacement
-	created  []replacement // the new files of a bundle, which are in place already
-	received *bundle       // nil without a bundle
-	bundled  []string      // the paths of all files of a bundle
+	created  []replacement   // the new files of a bundle, which are in place already
+	received *bundle         // nil without a bundle
+	bundled  map[string]bool // the paths of all files of a bundle, and of the damaged ones that it lacks
+	comparison
 
 	servers     map[string]*api.Cluster // by cluster name, with the renewed CAs
 	needsBundle bool                    // this host lacks the CA's key
@@ -87,7 +97,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	if err != nil {
 		return Renewed{}, err
 	}
-	defer e.unlock()
+	defer e.release() // a bundle has its own record of versions
 	if err := e.siblings.checkNotCopy("replace the certificates and tokens of both"); err != nil {
 		return Renewed{}, err
 	}
@@ -160,16 +170,16 @@ func (r *renewal) commit() error {
 	if len(r.Changes) == 0 {
 		return nil
 	}
-	if err := r.disk.replace(r.files); err != nil || r.Bundle == nil {
+	if err := r.disk.replace(r.files); err != nil || r.Bundle == nil || r.behind {
 		return err
 	}
 	var deletion Deletion
 	var warnings []string
-	if r.WithConfig {
-		deletion, warnings = r.siblings.deleteUnused(r.old, r.cfg)
+	if r.takesConfig() {
+		deletion, warnings = r.siblings.deleteUnused(r.old, r.cfg, r.mayDelete)
 	} else {
-		unused := unusedUserCredentials(r.dir, append(sharedFiles(r.cfg), r.bundled...))
-		deletion, warnings = r.siblings.deleteFiles(r.old, unused)
+		unused := unusedUserCredentials(r.dir, slices.AppendSeq(sharedFiles(r.cfg), maps.Keys(r.bundled)))
+		deletion, warnings = r.siblings.deleteFiles(r.old, unused, r.mayDelete)
 	}
 	for _, path := range deletion.Deleted {
 		r.Changes = append(r.Changes, path+" is deleted")

@@ -3,9 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
-	"crypto/x509"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 )
 
-// fromBundle takes the certificates, the tokens and the missing files from a bundle. With
-// WithConfig, it also takes the configuration, and the other files that differ.
+// fromBundle takes the certificates, the credentials and the missing files from a bundle. With WithConfig, it also
+// takes the configuration, and the other files that differ. It keeps what the sender has never had.
 func (r *renewal) fromBundle(ctx context.Context) error {
 	b, err := readBundle(r.Bundle)
 	if err != nil {
@@ -27,11 +25,18 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 			b.Name, r.Config)
 	}
 	r.received = b
+	r.Report = b.Report
+	r.compare(b)
 	bundled := make(map[string]bundleFile) // by path; entries are removed as they are handled
+	r.bundled = make(map[string]bool)
 	for _, f := range b.Files {
-		f.Content = r.cfg.Host.Expand(f.Content) // a kubeconfig names other files
-		bundled[filepath.Join(r.dir, f.Name)] = f
-		r.bundled = append(r.bundled, filepath.Join(r.dir, f.Name))
+		path := filepath.Join(r.dir, f.Name)
+		f.Content = r.content[path]
+		bundled[path] = f
+		r.bundled[path] = true
+	}
+	for _, name := range b.Damaged {
+		r.bundled[filepath.Join(r.dir, name)] = true
 	}
 	if r.NewAuthority {
 		err = r.takeCA(bundled)
@@ -41,70 +46,113 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if h := r.cfg.Host; h.Address != b.Address {
+		r.warn("the bundle is for the address %s, and %s keeps %s: if this host has moved, change it there, and restart kuberelay",
+			b.Address, h.Path, h.Address)
+	}
+	if r.behind {
+		r.warn("only the certificates are taken, because the bundle lacks updates that this host has taken; the last is of %s. "+
+			"See docs/changes.md#if-an-update-is-refused", r.saved.LastUpdate())
+		return r.disk.failure()
+	}
 	certificates := len(r.files)
+	if err := r.takeFiles(ctx, b, bundled); err != nil {
+		return err
+	}
+	// The certificates mark a bundle as installed. Replace them last, so that an interrupted renewal can be
+	// repeated with the same bundle.
+	r.files = slices.Concat(r.files[certificates:], r.files[:certificates])
+	return r.disk.failure()
+}
+
+// takeFiles takes all that is left in bundled after the certificates, and the configuration.
+func (r *renewal) takeFiles(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
+	r.renewable = renewableFiles(r.dir, r.cfg)
+	r.noteOwnFiles()
 	for i := range r.cfg.Clusters {
 		if err := r.takeCluster(ctx, &r.cfg.Clusters[i], bundled); err != nil {
 			return err
 		}
 	}
-	var kept []string
+	needed := setOf(append(sharedFiles(r.cfg), filepath.Join(r.dir, portsFile), filepath.Join(r.dir, startsFile)))
+	tokens := setOf(tokenFiles(r.cfg))
+	var differing []string
 	for _, f := range b.Files {
 		path := filepath.Join(r.dir, f.Name)
 		f, left := bundled[path]
-		if !left {
-			continue
-		}
-		current, _ := os.ReadFile(path) // a file that cannot be read is reported when it is replaced
+		isAsked := r.WithConfig || tokens[path] || usercred.IsFile(path) || r.damage[path] != nil
 		switch {
+		case !left:
+			// The file is handled already.
 		case !fileExists(path):
-			r.put(f)
-			r.created = append(r.created, replacement{path, f.Content})
-			r.Changes = append(r.Changes, path+" is new")
-		case bytes.Equal(current, f.Content):
+			if needed[path] || r.takesConfig() || !r.wasRemoved(path) {
+				r.create(path, f)
+			}
+		case bytes.Equal(contentOf(path), f.Content):
 			// The file is up to date.
-		case slices.Contains(tokenFiles(r.cfg), path):
-			r.takeToken(path, string(current), string(f.Content))
-		case r.WithConfig, usercred.IsFile(path):
-			r.put(f)
-			r.Changes = append(r.Changes, path+" is the bundle's")
+		case isAsked:
+			r.takeFile(path, f, tokens[path])
 		case !slices.ContainsFunc(r.files, func(next replacement) bool { return next.path == path }):
 			// The file is not among those that a new CA replaces.
-			kept = append(kept, path)
+			differing = append(differing, path)
 		}
 	}
-	if r.WithConfig {
+	if r.takesConfig() {
 		r.takeConfiguration(b.Config.Content)
-	} else if !bytes.Equal(r.text, b.Config.Content) {
-		kept = append(kept, r.Config)
 	}
-	// The certificates mark a bundle as installed. Replace them last, so that an interrupted renewal can be
-	// repeated with the same bundle.
-	r.files = slices.Concat(r.files[certificates:], r.files[:certificates])
-	if len(kept) > 0 {
+	if !r.WithConfig {
+		r.warnOfDifferences(b, differing)
+	}
+	return nil
+}
+
+func setOf(paths []string) map[string]bool {
+	set := make(map[string]bool, len(paths))
+	for _, path := range paths {
+		set[path] = true
+	}
+	return set
+}
+
+func (r *renewal) create(path string, f bundleFile) {
+	r.put(f)
+	r.created = append(r.created, replacement{path, f.Content})
+	r.Changes = append(r.Changes, path+" is new")
+}
+
+// takeFile replaces a file that differs from the bundle's, unless this host has to keep it.
+func (r *renewal) takeFile(path string, f bundleFile, isToken bool) {
+	switch reason := r.whyStays(path); {
+	case r.hasEdit(path):
+		r.keep(path)
+	case reason != "":
+		r.warn("%s is kept, because %s", path, reason)
+	case isToken:
+		r.replaceToken(path, string(f.Content))
+	default:
+		r.put(f)
+		r.Changes = append(r.Changes, path+" is the bundle's")
+	}
+}
+
+// warnOfDifferences says what only WithConfig would change.
+func (r *renewal) warnOfDifferences(b *bundle, paths []string) {
+	if !bytes.Equal(r.text, b.Config.Content) {
+		paths = append(paths, r.Config)
+	}
+	if len(paths) > 0 {
 		r.warn("these files differ from the bundle's, and are kept: %s. To take them, run kuberelay renew --with-config with a new bundle",
-			strings.Join(kept, ", "))
+			strings.Join(paths, ", "))
 	}
 	for _, u := range Users(r.cfg) {
-		if u.File != "" && !r.WithConfig && !slices.Contains(r.bundled, u.File) {
+		if u.File != "" && !r.bundled[u.File] {
 			r.warn("the bundle lacks the user %s, but without --with-config this host keeps the user and %s", u.Name, u.File)
 		}
 	}
-	if h := r.cfg.Host; h.Address != b.Address {
-		r.warn("the bundle is for the address %s, and %s keeps %s: if this host has moved, change it there, and restart kuberelay",
-			b.Address, h.Path, h.Address)
-	}
-	return r.disk.failure()
 }
 
-// takeToken replaces an operator's token with the bundle's, unless only that one has expired. A longer
-// lifetime is no reason to keep a token, which may have been revoked.
-func (r *renewal) takeToken(path, current, token string) {
-	if next := claimsOf(token); next.expired() && current != "" && !claimsOf(current).expired() {
-		r.warn("%s is kept, because the bundle's token %s: renew that on the host with the CA key", path, describeExpiry(next.expires()))
-		return
-	}
-	r.replaceToken(path, token)
-}
+// takesConfig reports whether the bundle's configuration replaces this host's.
+func (r *renewal) takesConfig() bool { return r.cfg != r.old }
 
 // takeUnderSameCA takes the certificates of a bundle whose CA this host trusts.
 func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
@@ -117,10 +165,10 @@ func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[st
 		return fmt.Errorf("the bundle is from another installation: its CA is not in %s. If you have replaced this installation's CA, add --new-authority", caFile)
 	}
 	if r.WithConfig {
-		if err := r.checkHistory(b); err != nil {
-			return err
+		if r.behind {
+			return r.refuseOlder()
 		}
-		if r.cfg, err = r.usableConfiguration(ctx, b); err != nil {
+		if r.cfg, err = r.nextConfiguration(ctx, b); err != nil {
 			return err
 		}
 	}
@@ -130,48 +178,17 @@ func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[st
 // put creates a new file in the configuration's directory at once. An existing file is replaced by commit.
 func (r *renewal) put(f bundleFile) { r.files = append(r.files, r.disk.put(r.dir, f)...) }
 
-// takeCertificates installs this host's certificates and keys, unless another CA issued them.
-func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x509.Certificate) error {
-	var installed error // returned only if no certificate is new: an interrupted run may have installed some
-	changes := len(r.Changes)
-	for _, c := range hostCertificates(r.cfg) {
-		chain := bundled[c.certFile]
-		key := bundled[c.keyFile]
-		delete(bundled, c.certFile)
-		delete(bundled, c.keyFile)
-		current, _ := os.ReadFile(c.certFile) // a damaged file is replaced
-		next := leafOf(chain.Content)
-		old := leafOf(current)
-		inBundle := chain.Content != nil && key.Content != nil
-		fromOtherCA := old.Raw != nil && !issuedBy(old, trusted)
-		switch {
-		case !inBundle || fromOtherCA:
-			r.warn(externalCAWarning, c.certFile, describeExpiry(old.NotAfter))
-		case !r.NewAuthority && (next.Equal(old) || next.NotBefore.Before(old.NotBefore)): // --new-authority may be repeated
-			installed = fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s",
-				c.certFile, r.cfg.Host.Name)
-			if !next.Equal(old) {
-				return installed
-			}
-		default:
-			r.put(key)
-			r.put(chain)
-			r.warnOfMissingNames(c, next)
-			r.Changes = append(r.Changes, c.certFile+" "+describeExpiry(next.NotAfter))
-		}
-	}
-	if len(r.Changes) == changes {
-		return installed
-	}
-	return nil
-}
-
-// usableConfiguration returns the bundle's configuration, if this host has the files and the ports
-// that it needs.
-func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.Configuration, error) {
+// nextConfiguration returns this host's configuration if it has an edit, and otherwise the bundle's. It fails if this
+// host lacks the files or the ports that the bundle's needs.
+func (r *renewal) nextConfiguration(ctx context.Context, b *bundle) (*config.Configuration, error) {
 	next, err := config.Parse(b.Config.Content, r.Config)
 	if err != nil {
 		return nil, unusableConfiguration(err)
+	}
+	if r.hasEdit(r.Config) {
+		r.keep(r.Config)
+		r.Kept.Clients = clientsOnlyIn(r.old, next)
+		return r.old, nil
 	}
 	if err := b.checkNeededFiles(r.cfg.Host); err != nil {
 		return nil, err
@@ -207,25 +224,24 @@ func (r *renewal) takeConfiguration(text []byte) {
 		r.files = append(r.files, replacement{r.Config, text})
 		r.Changes = append(r.Changes, r.Config+" is the bundle's; its previous content is in "+backup)
 	}
-	if added := clientsOnlyIn(r.cfg, r.old); added != "" {
-		r.Changes = append(r.Changes, "clients added: "+added)
+	if added := clientsOnlyIn(r.cfg, r.old); added != nil {
+		r.Changes = append(r.Changes, "clients added: "+strings.Join(added, ", "))
 	}
-	if removed := clientsOnlyIn(r.old, r.cfg); removed != "" {
-		r.Changes = append(r.Changes, "clients removed: "+removed)
+	if removed := clientsOnlyIn(r.old, r.cfg); removed != nil {
+		r.Changes = append(r.Changes, "clients removed: "+strings.Join(removed, ", "))
 	}
 }
 
 // clientsOnlyIn lists all clients of one configuration that the other lacks.
-func clientsOnlyIn(one, other *config.Configuration) string {
+func clientsOnlyIn(one, other *config.Configuration) (names []string) {
 	shared := make(map[string]bool, len(other.Clients))
 	for i := range other.Clients {
 		shared[other.Clients[i].Name] = true
 	}
-	var names []string
 	for i := range one.Clients {
 		if name := one.Clients[i].Name; !shared[name] {
 			names = append(names, name)
 		}
 	}
-	return strings.Join(names, ", ")
+	return names
 }

@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // takeCluster installs a cluster's CAs and credential from a bundle, as renewed by renew --kubeconfig on
@@ -35,7 +37,14 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	}
 	// Unless the account or a CA is the same, the cluster was replaced, which needs --with-config.
 	sameAccount := claimsOf(string(oldToken)).accountUID() == claimsOf(string(token)).accountUID()
-	if !r.WithConfig && (sameAccount || sharesCA(server, ours.Clusters[name])) {
+	stays := r.hasEdit(c.Kubeconfig.Path) && (r.WithConfig || r.hasSendersVersion(c.Kubeconfig.Path))
+	switch {
+	case stays && !sameAccount: // the cluster was replaced on this host
+		delete(bundled, tokenFile)
+		return nil
+	case stays:
+		server = ours.Clusters[name]
+	case !r.WithConfig && (sameAccount || sharesCA(server, ours.Clusters[name])):
 		if err := r.mergeKubeconfig(c, ours, theirs); err != nil {
 			return err
 		}
@@ -44,10 +53,17 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 			delete(bundled, c.Kubeconfig.Path)
 		}
 	}
-	if oldToken != nil && token != nil && !bytes.Equal(oldToken, token) {
-		r.addToken(tokenFile, string(token), sameAccount && isRevoked(ctx, server, oldToken, token))
-		delete(bundled, tokenFile)
+	if oldToken == nil || token == nil || bytes.Equal(oldToken, token) {
+		return nil
 	}
+	delete(bundled, tokenFile)
+	sameServer := reflect.DeepEqual(server, ours.Clusters[name])
+	if sameServer && errors.Is(checkToken(ctx, server, textfile.Value(token)), errTokenRefused) {
+		r.fail("%s is kept, because %s refuses the bundle's token (401): run kuberelay renew --kubeconfig on the host with the CA key",
+			tokenFile, server.Server)
+		return nil
+	}
+	r.addToken(tokenFile, string(token), sameAccount && isRevoked(ctx, server, oldToken, token))
 	return nil
 }
 

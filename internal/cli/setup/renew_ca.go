@@ -95,7 +95,11 @@ func (r *renewal) takeCA(bundled map[string]bundleFile) error {
 		return err
 	}
 	successor := leafOf(bundled[filepath.Join(r.dir, authority.CertFile)].Content)
-	if successor.NotBefore.Before(former[0].NotBefore) {
+	if isValid(former[0]) && !isValid(successor) {
+		return fmt.Errorf("nothing was changed, because the bundle's CA %s. If the sender's was wrong, first run kuberelay renew --new-authority there again",
+			describeInvalid(successor))
+	}
+	if successor.NotBefore.Before(former[0].NotBefore) && !r.replacesOwnCA() {
 		return fmt.Errorf("the bundle's CA is older than this host's, and may be the stolen one: write a new bundle with kuberelay hosts add --replace %s, "+
 			"on the host where kuberelay renew --new-authority was last run without a bundle", r.cfg.Host.Name)
 	}
@@ -107,6 +111,15 @@ func (r *renewal) takeCA(bundled map[string]bundleFile) error {
 		r.warn("%s is the key of the former CA: delete it", keyFile)
 	}
 	return r.trustSuccessor(successor, former)
+}
+
+// replacesOwnCA reports whether the sender has had this host's CA, and has replaced it with one that this host has never
+// had. The order of their dates then shows only that a clock was wrong.
+func (r *renewal) replacesOwnCA() bool {
+	path := filepath.Join(r.dir, authority.CertFile)
+	own := r.ownLog(path)
+	sent := r.sent.Files[authority.CertFile]
+	return sent.HasContent(own.Last().Hash) && sent.Includes(own) && !own.HasContent(sent.Last().Hash)
 }
 
 // trustSuccessor puts a new CA in place of the former ones, in every file of this host that

@@ -1,12 +1,16 @@
 package setup
 
 import (
+	"path/filepath"
 	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 )
 
 // sharedFiles returns the paths of the files that a configuration reads, other than the host's own
@@ -60,15 +64,8 @@ func verbatimFiles(cfg *config.Configuration) []string {
 		all = append(all, others...)
 	}
 	for i := range cfg.Credentials {
-		c := &cfg.Credentials[i]
-		all = append(all, c.TokenFile)
-		if c.ClientCertificate != nil {
-			all = append(all, c.ClientCertificate.CertFile, c.ClientCertificate.KeyFile)
-		}
-		if c.Kubeconfig != nil {
-			_, others := kubeconfigFiles(c.Kubeconfig.Path)
-			all = append(all, others...)
-		}
+		_, others := filesOfCredential(cfg.Credentials[i])
+		all = append(all, others...)
 	}
 	for i := range cfg.Listeners {
 		if t := cfg.Listeners[i].TLS; t != nil {
@@ -78,13 +75,78 @@ func verbatimFiles(cfg *config.Configuration) []string {
 	return all
 }
 
-// isOnlyCAFile reports whether the configuration needs nothing of a shared file but its certificates.
-func isOnlyCAFile(cfg *config.Configuration, path string) bool {
-	needed := verbatimFiles(cfg)
-	for _, c := range hostCertificates(cfg) {
-		needed = append(needed, c.keyFile)
+// filesOfCredential is like [kubeconfigFiles], for a credential of any kind. No path is "".
+func filesOfCredential(c auth.CredentialConfig) (cas, others []string) {
+	switch {
+	case c.Kubeconfig != nil:
+		cas, others = kubeconfigFiles(c.Kubeconfig.Path)
+	case c.ClientCertificate != nil:
+		others = []string{c.ClientCertificate.CertFile, c.ClientCertificate.KeyFile}
+	default:
+		others = []string{c.TokenFile}
 	}
-	return !containsFile(needed, path)
+	isEmpty := func(path string) bool { return path == "" }
+	return slices.DeleteFunc(cas, isEmpty), slices.DeleteFunc(others, isEmpty)
+}
+
+// bundledPaths returns the shared files, and those that commands write for all hosts into dir. Some of them are "".
+func bundledPaths(dir string, cfg *config.Configuration) []string {
+	paths := append(sharedFiles(cfg), filepath.Join(dir, authority.CertFile))
+	for _, name := range []string{portsFile, startsFile} {
+		if record := filepath.Join(dir, name); fileExists(record) {
+			paths = append(paths, record)
+		}
+	}
+	return paths
+}
+
+// routineFiles returns the files of which every copy is as good as another, so that a change is no edit: the host's
+// certificates and the clusters' tokens.
+func routineFiles(dir string, cfg *config.Configuration) map[string]bool {
+	routine := clusterTokens(dir, cfg)
+	for _, c := range hostCertificates(cfg) {
+		routine[c.certFile] = true
+		routine[c.keyFile] = true
+	}
+	return routine
+}
+
+func clusterTokens(dir string, cfg *config.Configuration) map[string]bool {
+	tokens := make(map[string]bool)
+	for i := range cfg.Clusters {
+		_, token := clusterFiles(dir, entryName(&cfg.Clusters[i]))
+		tokens[token] = true
+	}
+	return tokens
+}
+
+// renewableFiles returns the files that a job may renew on each host: revocation lists, and the credentials that no
+// command of kuberelay writes. It maps each to all files of its credential.
+func renewableFiles(dir string, cfg *config.Configuration) map[string][]string {
+	written := routineFiles(dir, cfg)
+	credentials := slices.Clone(cfg.Credentials)
+	for i := range cfg.Clusters {
+		c := &cfg.Clusters[i]
+		written[c.Kubeconfig.Path] = healthTokenFile(c) != "" || healthCredential(c) != nil
+		credentials = append(credentials, auth.CredentialConfig{Kubeconfig: &c.Kubeconfig})
+	}
+	renewable := make(map[string][]string)
+	for _, c := range credentials {
+		_, files := filesOfCredential(c)
+		files = slices.DeleteFunc(files, func(path string) bool {
+			name, _ := filepath.Rel(dir, path)
+			return written[path] || usercred.IsFile(path) || !filepath.IsLocal(name)
+		})
+		for _, path := range files {
+			renewable[path] = files
+		}
+	}
+	for i := range cfg.Listeners {
+		if t := cfg.Listeners[i].TLS; t != nil && t.ClientCRLFile != "" {
+			renewable[t.ClientCRLFile] = []string{t.ClientCRLFile}
+		}
+	}
+	return renewable
 }
 
 // kubeconfigFiles returns the CA files that a kubeconfig refers to. others has the kubeconfig itself, and its

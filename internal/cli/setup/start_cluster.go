@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -69,7 +68,10 @@ func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 // dropUnsentStarts deletes this host's record if the sender has none, and would have sent one.
 func (r *renewal) dropUnsentStarts(b *bundle) {
 	path := filepath.Join(r.dir, startsFile)
-	if b.Sender == nil || slices.Contains(r.bundled, path) || !fileExists(path) {
+	if b.Sender == nil || r.bundled[path] || !fileExists(path) {
+		return
+	}
+	if starts, _ := readStarts(r.dir); len(starts) > 0 && !r.mayDelete(path) {
 		return
 	}
 	if err := os.Remove(path); err != nil {

@@ -7,17 +7,17 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
-// Sender is this host while it updates the others. Unlike [Add], it adds no host.
+// Sender is this host while it updates the others. Unlike [Add], it adds no host. It implements [hostupdate.Files].
 type Sender struct {
 	// Config is the absolute path of the configuration file.
 	Config string
-	// Loaded is the SHA-256 of the file that the running process has loaded. No other file is sent.
-	Loaded string
 }
 
 // hostFiles is a host's configuration while other commands wait.
@@ -41,73 +41,88 @@ func withHostFiles(ctx context.Context, configPath string, do func(hostFiles) er
 }
 
 // authority returns the CA, if the files may be sent.
-func (s Sender) authority(f hostFiles) (*authority.Authority, error) {
-	if s.Loaded != checksum(f.text) {
+func (s Sender) authority(f hostFiles, running admin.Status) (*authority.Authority, error) {
+	if running.Config == nil || running.Config.FileHash != checksum(f.text) {
 		return nil, fmt.Errorf("%s is not the file that the running kuberelay has loaded: if it has just changed, run this command again", s.Config)
 	}
 	return loadCA(s.Config, f.cfg.Host, nil)
 }
 
 // State returns the digest and the history of this host's files. It fails if a bundle could not contain them.
-func (s Sender) State(ctx context.Context) (state history.State, warnings []string, _ error) {
+func (s Sender) State(ctx context.Context, running admin.Status) (state history.State, warnings []string, _ error) {
 	err := withHostFiles(ctx, s.Config, func(f hostFiles) error {
-		a, err := s.authority(f)
+		a, err := s.authority(f, running)
 		if err != nil {
 			return err
 		}
 		b := emptyBundle(f.path, f.text, f.cfg)
-		if err := b.addFiles(f.cfg, a); err != nil {
+		if err := b.addFiles(f.cfg, a, findDamage(f.path, f.cfg)); err != nil {
 			return err
 		}
-		state, warnings = stateWith(b.ConfigDirectory, b.digest(f.cfg))
+		var saved history.Record
+		saved, warnings = readRecord(b.ConfigDirectory)
+		state = history.State{Digest: b.digest(f.cfg), Position: saved.Position}
 		return nil
 	})
 	return state, warnings, err
 }
 
-// RecordUpdate saves the history of [history.State.Merge]. asked is the state with which the receivers were compared.
-func RecordUpdate(ctx context.Context, configPath string, asked history.State, receivers []history.History) (warnings []string, _ error) {
-	err := withHostFiles(ctx, configPath, func(f hostFiles) error {
-		state, _ := f.state() // [Sender.State] has returned the warnings
+// Record saves the history of [history.State.Merge]. asked is the state with which the receivers were compared.
+func (s Sender) Record(ctx context.Context, asked history.State, receivers []history.State) (warnings []string, _ error) {
+	err := withHostFiles(ctx, s.Config, func(f hostFiles) error {
+		dir := filepath.Dir(f.path)
+		saved, _ := readRecord(dir) // [Sender.State] has returned the warnings
+		state := history.State{Digest: f.digest(findDamage(f.path, f.cfg)), Position: saved.Position}
 		if state.Digest != asked.Digest {
 			return errors.New("this host's files have just changed: run this command again")
 		}
-		_, warnings = extendHistory(configPath, f.cfg, state.History, state.Merge(receivers))
+		warnings = saveRecord(dir, secretsOwner(f.path, f.cfg), saved, saved.WithHistory(state.Merge(receivers)))
 		return nil
 	})
 	return warnings, err
 }
 
-// Bundle returns a new bundle for the named host. peers are the hosts that are not removed, beginning with this one.
-// With force, the receiver takes the bundle whatever its history is.
-func (s Sender) Bundle(ctx context.Context, name string, peers []config.HostPeer, force bool) (encoded []byte, warnings []string, _ error) {
-	err := withHostFiles(ctx, s.Config, func(f hostFiles) error {
-		a, err := s.authority(f)
-		if err != nil {
-			return err
-		}
-		isTarget := func(p config.HostPeer) bool { return p.Name == name }
-		i := slices.IndexFunc(f.cfg.Host.Peers, isTarget)
-		if i < 0 {
-			return fmt.Errorf("%s is no longer in %s", name, f.cfg.Host.Path)
-		}
-		host := &config.Host{Name: name, Address: f.cfg.Host.Peers[i].Address}
-		b, err := collectBundle(f.path, f.text, f.cfg, a, host, slices.DeleteFunc(slices.Clone(peers), isTarget))
-		if err != nil {
-			return err
-		}
-		b.Force = force
-		warnings = slices.Concat(b.unsentWarnings(f.cfg), contextWarnings(f.cfg), b.contentWarnings(), b.addRecord(), b.addHistory(f.cfg))
-		encoded, err = b.encode()
-		return err
-	})
-	return encoded, warnings, err
+// Unlist takes a host off the list of peers.
+func (s Sender) Unlist(ctx context.Context, own *config.Host, name string) error {
+	return RemovePeer(ctx, own, s.Config, name)
 }
 
-// unsentWarnings names the shared files that the bundle lacks.
+// Bundle returns a new bundle for a host.
+func (s Sender) Bundle(ctx context.Context, running admin.Status, to hostupdate.Receiver) (result hostupdate.Bundle, _ error) {
+	err := withHostFiles(ctx, s.Config, func(f hostFiles) error {
+		a, err := s.authority(f, running)
+		if err != nil {
+			return err
+		}
+		isTarget := func(p config.HostPeer) bool { return p.Name == to.Name }
+		i := slices.IndexFunc(f.cfg.Host.Peers, isTarget)
+		if i < 0 {
+			return fmt.Errorf("%s is no longer in %s", to.Name, f.cfg.Host.Path)
+		}
+		host := &config.Host{Name: to.Name, Address: f.cfg.Host.Peers[i].Address}
+		b, leftOut, err := f.collectBundle(a, host, slices.DeleteFunc(slices.Clone(to.Peers), isTarget))
+		if err == nil && !to.Keeps {
+			err = b.checkStarts()
+		}
+		if err != nil {
+			return err
+		}
+		b.Force = to.Force
+		b.Report = true
+		result.LeftOut = leftOut
+		result.Warnings = slices.Concat(b.unsentWarnings(f.cfg), contextWarnings(f.cfg), b.contentWarnings(), b.addRecord(),
+			b.addHistory(f, loadedHashes(running.Config, f.path)))
+		result.Text, err = b.encode()
+		return err
+	})
+	return result, err
+}
+
+// unsentWarnings names the shared files that the bundle lacks, because they are in another directory.
 func (b *bundle) unsentWarnings(cfg *config.Configuration) (warnings []string) {
-	for _, path := range b.Needs {
-		if slices.Contains(sharedFiles(cfg), path) {
+	shared := setOf(sharedFiles(cfg))
+	for _, path := range b.foreignNeeds() {
+		if shared[path] {
 			warnings = append(warnings, fmt.Sprintf("%s is not sent, because it is outside %s: if it has changed, update each host's copy yourself",
 				path, b.ConfigDirectory))
 		}
@@ -115,7 +130,7 @@ func (b *bundle) unsentWarnings(cfg *config.Configuration) (warnings []string) {
 	return warnings
 }
 
-// ReplyToQuestion returns this host's reply to [history.Question].
+// ReplyToQuestion returns this host's reply to [history.Question], without the removed hosts.
 func ReplyToQuestion(ctx context.Context, configPath string) (reply history.Reply, warnings []string, err error) {
 	if configPath, err = filepath.Abs(configPath); err != nil {
 		return reply, nil, err
@@ -123,6 +138,7 @@ func ReplyToQuestion(ctx context.Context, configPath string) (reply history.Repl
 	err = withHostFiles(ctx, configPath, func(f hostFiles) error {
 		reply.Host = f.cfg.Host.Name
 		reply.HasKey = !authority.LacksKey(filepath.Dir(configPath))
+		reply.Keeps = true
 		reply.State, warnings = f.state()
 		return nil
 	})

@@ -1,0 +1,150 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// damage has the problem of each shared file whose content cannot be used, by path. A sender leaves such a file out,
+// and a receiver replaces it. A wrong mode or owner is no damage, because the content may be the only copy.
+type damage map[string]error
+
+// findDamage checks the shared files of the configuration at configPath.
+func findDamage(configPath string, cfg *config.Configuration) damage {
+	d := damage{}
+	dir := filepath.Dir(configPath)
+	for _, path := range sharedFiles(cfg) {
+		if path != "" {
+			d.add(checkNotEmpty(path), path)
+		}
+	}
+	for _, path := range slices.Concat(caFiles(cfg), clusterCAFiles(cfg)) {
+		if text := contentOf(path); text != nil && len(pemcert.Parse(textfile.Clean(text))) == 0 {
+			d.add(errors.New("it has no certificate"), path)
+		}
+	}
+	_, err := readStarts(dir)
+	d.add(err, filepath.Join(dir, startsFile))
+	_, err = readUsedPorts(dir, cfg)
+	d.add(err, filepath.Join(dir, portsFile))
+	for i := range cfg.Listeners {
+		d.checkRevocations(cfg.Listeners[i].TLS)
+	}
+	_ = daemonuser.Of(configPath).Do(func() error { // another user may not use the daemon's secrets
+		d.checkSecrets(cfg)
+		return nil
+	})
+	return d
+}
+
+// add records a problem, unless it is nil or a file has one already.
+func (d damage) add(problem error, paths ...string) {
+	for _, path := range paths {
+		if problem != nil && d[path] == nil && !errors.Is(problem, fs.ErrPermission) {
+			d[path] = problem
+		}
+	}
+}
+
+func (d damage) hasAny(paths []string) bool {
+	return slices.ContainsFunc(paths, func(path string) bool { return d[path] != nil })
+}
+
+func checkNotEmpty(path string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe would block
+		return err
+	}
+	text, err := bounded.ReadFile(path)
+	if err == nil && len(bytes.TrimSpace(text)) == 0 {
+		return errors.New("it is empty")
+	}
+	return err
+}
+
+func (d damage) checkRevocations(t *config.ListenerTLS) {
+	if t == nil || t.ClientCRLFile == "" || d[t.ClientCAFile] != nil {
+		return
+	}
+	if text := contentOf(t.ClientCRLFile); text != nil {
+		_, err := crl.Parse(text, pemcert.Parse(textfile.Clean(contentOf(t.ClientCAFile))))
+		d.add(err, t.ClientCRLFile)
+	}
+}
+
+// checkSecrets opens each secret as the daemon does.
+func (d damage) checkSecrets(cfg *config.Configuration) {
+	check := func(c auth.CredentialConfig, open func() error) {
+		cas, files := filesOfCredential(c)
+		unreadable := func(path string) bool { return fileperm.ReadableSecret(path) != nil }
+		if len(files) > 0 && !d.hasAny(cas) && !d.hasAny(files) && !slices.ContainsFunc(c.Files(), unreadable) {
+			d.add(open(), files...)
+		}
+	}
+	for i := range cfg.Clusters {
+		c := &cfg.Clusters[i]
+		check(auth.CredentialConfig{Kubeconfig: &c.Kubeconfig}, func() error {
+			k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.Connection.Load, Files: c.Connection.Files, Name: c.Name})
+			if err == nil {
+				k.Close()
+			}
+			return err
+		})
+	}
+	for _, c := range cfg.Credentials {
+		check(c, func() error {
+			opened, err := auth.OpenCredential(auth.CredentialOptions{Config: c})
+			if err == nil {
+				opened.Close()
+			}
+			return err
+		})
+	}
+	for _, path := range cfg.Gossip.SecretKeyFiles {
+		if fileperm.ReadableSecret(path) == nil {
+			d.add(gossip.CheckKeyFiles(path), path)
+		}
+	}
+}
+
+// describe says that a file is not sent, and what to do.
+func (d damage) describe(path string) string {
+	return fmt.Sprintf("%s is damaged, so it is not sent, and the other hosts keep their copies: %v. "+
+		"Restore it, for example from one of them, and run this command again", path, d[path])
+}
+
+// hasExpired reports whether text is a token or a certificate that has expired, or a kubeconfig with only such ones.
+func hasExpired(text []byte) bool {
+	isPast := func(t time.Time) bool { return !t.IsZero() && t.Before(time.Now()) }
+	if isPast(expiry.OfToken(textfile.Value(text))) || isPast(leafOf(text).NotAfter) {
+		return true
+	}
+	k, err := clientcmd.Load(text)
+	if err != nil {
+		return false
+	}
+	for _, user := range k.AuthInfos {
+		if !isPast(expiry.OfToken(user.Token)) && !isPast(leafOf(user.ClientCertificateData).NotAfter) {
+			return false
+		}
+	}
+	return len(k.AuthInfos) > 0
+}

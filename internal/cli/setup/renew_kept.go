@@ -1,0 +1,217 @@
+package setup
+
+import (
+	"bytes"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+)
+
+// comparison decides which of a receiver's files a bundle may replace: those whose version the sender has had.
+type comparison struct {
+	saved history.Record    // the receiver's
+	own   versionNotes      // the saved versions, with the present ones
+	sent  *history.Versions // empty from a sender that records none
+	// content has the bundle's files and its configuration, by path, as this host would store them.
+	content map[string][]byte
+	damage  damage
+	// renewable is as from [renewableFiles], for the configuration that the host has afterwards.
+	renewable map[string][]string
+
+	// overwrite is true with --force, and if either host has no versions to compare.
+	overwrite bool
+	// behind is true if the sender lacks an update of the receiver, and ahead if it is known to have a later one.
+	behind, ahead bool
+}
+
+// compare sets the renewal's comparison, except for what depends on the configuration that is taken.
+func (r *renewal) compare(b *bundle) {
+	c := &r.comparison
+	var warnings []string
+	c.saved, warnings = readRecord(r.dir)
+	r.Warnings = append(r.Warnings, warnings...)
+	c.own = newVersionNotes(c.saved.Versions)
+	c.sent = b.Versions.Clone()
+	c.overwrite = b.Force || b.Versions == nil || c.own.first
+	c.content = map[string][]byte{r.Config: b.Config.Content}
+	for _, f := range b.Files {
+		c.content[filepath.Join(r.dir, f.Name)] = r.old.Host.Expand(f.Content) // a kubeconfig names other files
+	}
+	c.damage = findDamage(r.Config, r.old)
+	if b.Sender != nil {
+		own := history.State{Digest: hostFiles{r.Config, r.text, r.old}.digest(c.damage), Position: c.saved.Position}
+		c.behind = !b.Force && b.Sender.WouldUndo(own)
+		c.ahead = b.Force || !c.own.first && b.Sender.IsAheadOf(own.Position)
+	}
+}
+
+// nameOf returns the name of a file's log.
+func (r *renewal) nameOf(path string) string {
+	if path == r.Config {
+		return r.received.Config.Name
+	}
+	name, _ := filepath.Rel(r.dir, path) // both are absolute
+	return name
+}
+
+func (r *renewal) pathOf(name string) string {
+	if name == r.received.Config.Name {
+		return r.Config
+	}
+	return filepath.Join(r.dir, name)
+}
+
+// ownLog returns the log of a file, up to the version that it has now.
+func (r *renewal) ownLog(path string) history.Log {
+	return r.own.Files[r.nameOf(path)].With(hashOfFile(path))
+}
+
+// isUnsent reports whether a file has a version that the sender has never had. That may be its absence.
+func (r *renewal) isUnsent(path string) bool {
+	return !r.overwrite && r.damage[path] == nil && !r.sent.Files[r.nameOf(path)].Includes(r.ownLog(path))
+}
+
+// hasEdit reports whether a file of the bundle must not replace this host's, which a person or a command has changed.
+// The sender has no log of the files that each update replaces.
+func (r *renewal) hasEdit(path string) bool {
+	current := contentOf(path)
+	next := r.content[path]
+	switch {
+	case r.sent.Files[r.nameOf(path)] == nil, r.renewable[path] != nil:
+		return false
+	case bytes.Equal(current, next), len(bytes.TrimSpace(current)) == 0: // a killed command can leave an empty file
+		return false
+	case usercred.IsFile(path) && hasExpired(current) && !hasExpired(next):
+		return false
+	}
+	return r.isUnsent(path)
+}
+
+// wasRemoved reports whether this host has deleted a file, and the sender has not. A cluster's token has no log, and goes
+// with its kubeconfig.
+func (r *renewal) wasRemoved(path string) bool {
+	if cluster, isToken := strings.CutSuffix(filepath.Base(path), ".token"); isToken {
+		path, _ = clusterFiles(r.dir, cluster)
+	}
+	return !fileExists(path) && r.isUnsent(path)
+}
+
+// hasSendersVersion reports whether a file has, or has had, the bundle's content.
+func (r *renewal) hasSendersVersion(path string) bool {
+	own := r.ownLog(path)
+	return own.Includes(r.sent.Files[r.nameOf(path)]) && own.HasContent(checksum(r.content[path]))
+}
+
+// whyStays says why this host's copy of a renewable file stays; "" if the bundle's replaces it. The files of one
+// credential stay together. A longer lifetime is no reason to keep a credential, which may have been revoked.
+func (r *renewal) whyStays(path string) string {
+	files := r.renewable[path]
+	isUnusable := func(path string) bool {
+		current := contentOf(path)
+		isCutShort := len(current) < len(bytes.TrimSpace(r.content[path])) && bytes.HasPrefix(r.content[path], current)
+		return r.damage[path] != nil || isCutShort
+	}
+	isChanged := func(path string) bool {
+		base := r.own.Files[r.nameOf(path)]
+		return base != nil && r.content[path] != nil && base.Last().Hash != checksum(r.content[path])
+	}
+	expiredHere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(contentOf(path)) })
+	expiredThere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(r.content[path]) })
+	switch {
+	case files == nil, slices.ContainsFunc(files, isUnusable), expiredHere && !expiredThere:
+		return ""
+	case expiredThere && !expiredHere:
+		return "the bundle's credential has expired: renew that on the host with the CA key"
+	case r.overwrite, slices.ContainsFunc(files, isChanged):
+		return ""
+	}
+	return "it was replaced on this host, and has not changed on the sender"
+}
+
+// keep records that a file stays as it is, although the sender's differs.
+func (r *renewal) keep(path string) {
+	if !slices.Contains(r.Kept.Files, path) {
+		r.Kept.Files = append(r.Kept.Files, path)
+	}
+}
+
+// mayDelete reports whether the sender has had a file that is no longer needed. Otherwise the file is kept.
+func (r *renewal) mayDelete(path string) bool {
+	isClustersToken := filepath.Ext(path) == ".token"
+	if isClustersToken || len(contentOf(path)) == 0 || !r.isUnsent(path) {
+		return true
+	}
+	r.keep(path)
+	return false
+}
+
+// noteOwnFiles notes the versions that this host has before the bundle is installed.
+func (r *renewal) noteOwnFiles() {
+	paths := append(bundledPaths(r.dir, r.old), r.Config)
+	for name := range r.sent.Files {
+		paths = append(paths, r.pathOf(name))
+	}
+	routine := routineFiles(r.dir, r.old)
+	for _, path := range paths {
+		name := r.nameOf(path)
+		isVersioned := filepath.IsLocal(name) && !routine[path] && (r.renewable[path] == nil || r.own.first)
+		if isVersioned && r.damage[path] == nil {
+			r.own.note(r.own.Files, name, hashOfFile(path))
+		}
+	}
+	r.own.noteHosts(r.old.Host)
+}
+
+// noteTakenFiles takes the sender's log of each file that now is as the sender's. It reports whether this host has, or
+// has had, all of the bundle's files.
+func (r *renewal) noteTakenFiles() (hasAll bool) {
+	for _, f := range r.files { // such as a kubeconfig that has only got the bundle's CAs
+		if name := r.nameOf(f.path); r.own.Files[name] != nil {
+			r.own.Files[name] = r.own.Files[name].As(hashOfFile(f.path))
+		}
+	}
+	hasAll = true
+	for name, sent := range r.sent.Files {
+		path := r.pathOf(name)
+		want := history.Absent
+		if content, inBundle := r.content[path]; inBundle {
+			want = checksum(content)
+		}
+		switch {
+		case hashOfFile(path) == want:
+			r.own.Files[name] = r.merged(r.own.Files[name], sent).As(want)
+		case r.renewable[path] != nil && r.own.Files[name] == nil:
+			r.own.Files[name] = sent.As(want)
+		case want != history.Absent && !r.hasSendersVersion(path):
+			hasAll = false
+		}
+	}
+	return hasAll
+}
+
+func (c *comparison) merged(own, sent history.Log) history.Log {
+	if c.overwrite {
+		return sent
+	}
+	return own.Merge(sent)
+}
+
+// saveUpdate records what this host has taken from a bundle.
+func (r *renewal) saveUpdate(b *bundle) {
+	next := history.Record{Position: r.saved.Position, Versions: r.own.Versions}
+	hasAll := r.noteTakenFiles()
+	switch {
+	case r.WithConfig && b.Versions == nil: // nobody knows which versions the sender's files include
+		next = b.record()
+	case b.Sender == nil:
+		// Nor which updates.
+	case hasAll && b.Versions != nil, r.WithConfig && b.Force:
+		next.Position = b.record().Position
+	case b.Sender.History.Last() != next.History.Last():
+		next.Partial = b.Sender.History.Last()
+	}
+	r.Warnings = append(r.Warnings, saveRecord(r.dir, secretsOwner(r.Config, r.cfg), r.saved, next)...)
+}

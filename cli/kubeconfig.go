@@ -24,9 +24,10 @@ each cluster, and starts in the listener's default cluster.
 
 With --client, the kubeconfig is ready to use on another machine. It contains a
 new certificate and private key for an existing client, so keep it secret. Run
-the command on the host with the CA key. The kubeconfig starts in the cluster
-where the client's last one from "kuberelay users add" or "users reissue" did.
-"kuberelay certificates" lists the issued certificates.
+the command on the host with the CA key. Unless --listener or --cluster selects
+another cluster, the kubeconfig starts where the client's last one from
+"kuberelay users add" or "users reissue" did. "kuberelay certificates" lists the
+issued certificates.
 
 Without --client, the kubeconfig contains no secrets. How kubectl authenticates
 depends on the listener's identify setting:
@@ -92,6 +93,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				return &usageError{cmd, err}
 			}
 			w.client = client
+			namedListener := w.listener
 			c, err := readConfiguration(file)
 			if err != nil {
 				return err
@@ -106,7 +108,9 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				return err
 			}
 			if client != "" {
-				w.startAsRecorded(k, c, file)
+				if err := w.chooseStart(k, c, file, namedListener); err != nil {
+					return err
+				}
 				notes = append(notes, describeStart(k))
 			}
 			text, err := clientcmd.Write(*k)

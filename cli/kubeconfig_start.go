@@ -56,22 +56,70 @@ func (w *kubeconfigOptions) startInGrantedCluster(k *api.Config, cfg *config.Con
 	}
 }
 
+// chooseStart sets where the kubeconfig of kubeconfig --client starts. listener is the value of --listener.
+func (w *kubeconfigOptions) chooseStart(k *api.Config, cfg *config.Configuration, file, listener string) error {
+	if l, err := listenerOf(cfg, listener); err == nil && l.Cluster == w.start(k) {
+		last, _ := setup.StartCluster(filepath.Dir(file), w.client) // it is only for the warning
+		if last != "" && last != l.Cluster && len(w.clusters) == 0 {
+			w.warn("the kubeconfig starts in %s, the default cluster of --listener, although the last one of %s started in %q",
+				l.Cluster, w.client, last)
+		}
+		return nil
+	}
+	recorded, err := w.startAsRecorded(k, cfg, file)
+	if err != nil {
+		return fmt.Errorf("%w\nTo choose for this kubeconfig only, pass --cluster or --listener", err)
+	}
+	if other := w.otherLikelyStart(k, cfg); !recorded && other != "" {
+		w.warn("it is not on record in which cluster the last kubeconfig of %s started, and this one starts in %s: if that was %s, %s",
+			w.client, w.start(k), other, w.howToRecord(file, other))
+	}
+	return nil
+}
+
 // startAsRecorded makes a kubeconfig start where its client's last one did, so that commands without --context keep
-// their cluster. It reports whether that cluster is on record, and warns if the kubeconfig cannot start there.
-func (w *kubeconfigOptions) startAsRecorded(k *api.Config, cfg *config.Configuration, file string) (recorded bool) {
+// their cluster, even if they now fail there. It reports whether that cluster is on record. It returns an error if
+// the kubeconfig may start in another cluster that the operator has not chosen.
+func (w *kubeconfigOptions) startAsRecorded(k *api.Config, cfg *config.Configuration, file string) (recorded bool, _ error) {
 	last, err := setup.StartCluster(filepath.Dir(file), w.client)
 	switch {
+	case err != nil && len(k.Contexts) > 1:
+		return false, fmt.Errorf("nothing was changed: %w", err)
 	case err != nil:
-		w.warnings = append(w.warnings, err.Error())
+		w.warn("%v", err)
 	case last == "":
 		// Each command has its own default.
-	case w.mayStartIn(k, cfg, last):
+	case k.Contexts[w.prefix+last] != nil:
 		k.CurrentContext = w.prefix + last
+		if !w.mayStartIn(k, cfg, last) {
+			w.warn("the kubeconfig starts in %s, like the last one, although %s has no grant for that cluster, so commands without --context fail. "+
+				"To start in another, %s", last, w.client, w.howToRecord(file, "CLUSTER"))
+		}
 	case len(w.clusters) == 0: // otherwise the operator has chosen
-		w.warnings = append(w.warnings, fmt.Sprintf("the last kubeconfig of %s started in the cluster %q, which this one cannot use, "+
-			"so commands without --context now go to %s", w.client, last, w.start(k)))
+		return true, fmt.Errorf("nothing was changed, because the last kubeconfig of %s started in the cluster %q, which is no longer served. "+
+			"To choose another, %s", w.client, last, w.howToRecord(file, "CLUSTER"))
 	}
-	return last != ""
+	return last != "", nil
+}
+
+// otherLikelyStart returns the cluster of the client's first grant, where kuberelay users add makes a kubeconfig
+// start; "" if k starts there, or cannot.
+func (w *kubeconfigOptions) otherLikelyStart(k *api.Config, cfg *config.Configuration) string {
+	granted := grantedClusters(cfg, w.client)
+	if len(granted) == 0 || granted[0] == w.start(k) || !w.mayStartIn(k, cfg, granted[0]) {
+		return ""
+	}
+	return granted[0]
+}
+
+// howToRecord says how to make the client's kubeconfigs start in a cluster.
+func (w *kubeconfigOptions) howToRecord(file, cluster string) string {
+	return fmt.Sprintf("add or correct the entry {%q: %q} in %s, and run this command again",
+		w.client, cluster, setup.StartsPath(filepath.Dir(file)))
+}
+
+func (w *kubeconfigOptions) warn(format string, args ...any) {
+	w.warnings = append(w.warnings, fmt.Sprintf(format, args...))
 }
 
 // describeStart names a kubeconfig's current context.

@@ -83,13 +83,50 @@ func TestALaterKubeconfigStartsWhereTheLastOneDid(t *testing.T) {
 	wantNone(t, m.expect(0, "(?s)starts in the context staging.*run kuberelay hosts update", "users reissue carol"+m.writing("second")), "warning")
 	wantStart("second", "staging")
 	m.expect(0, "starts in the context prod", "kubeconfig --client=carol --cluster=prod")
+	m.expect(0, "(?s)default cluster of --listener.*starts in the context prod", "kubeconfig --client=carol --listener=kubectl")
 	m.expect(0, "(?s)starts in the context staging.*run kuberelay hosts update", "kubeconfig --client=carol")
 
 	m.replaceIn("config.yaml", `{cluster: "staging", credential: "staging", impersonate: {user: "carol"}, policy: "read-only"}, `, "")
-	m.expect(0, `warning: .* started in the cluster "staging", .* now go to prod`, "kubeconfig --client=carol")
+	m.expect(0, `(?s)warning: .* has no grant for that cluster.*starts in the context staging`, "kubeconfig --client=carol")
 	m.issue("--client=alice")
 	m.expect(0, "warning: it is not on record in which cluster", "users reissue alice"+m.writing("alice"))
 	wantNone(t, m.expect(0, "starts in the context prod", "users reissue alice"+m.writing("alice-2")), "not on record")
+}
+
+func TestAReissueInDoubtOfTheStartChangesNothing(t *testing.T) {
+	m := newTeam(t)
+	m.addStaging()
+	m.expect(0, "Added", "users add ci --auth=token --cluster=staging"+m.writing("first"))
+	m.expect(0, "Added", "users add ci --cluster=prod")
+	before := read(t, m.path("config.yaml"))
+	for record, problem := range map[string]string{
+		`{}`:           "not on record whether .* in staging or in prod",
+		`{"ci": "qa"}`: `"qa", which is no longer served`,
+		`{"ci": `:      "cannot read from",
+	} {
+		write(t, m.path("start-clusters.json"), record)
+		wantNone(t, m.expect(1, "nothing was changed.*"+problem, "users reissue ci"+m.writing("second")), "Revoked")
+		wantNoFile(t, m.file("second"))
+	}
+	if read(t, m.path("config.yaml")) != before {
+		t.Error("the configuration has changed")
+	}
+	write(t, m.path("start-clusters.json"), `{"ci": "staging"}`)
+	m.expect(0, "starts in the context staging", "users reissue ci"+m.writing("second"))
+}
+
+func TestARemovalSaysThatItsFileIsOrMayBeACopy(t *testing.T) {
+	h, _ := newSingleMachine(t)
+	h.addStaging()
+	text := read(t, h.path("config.yaml"))
+	remove := func(code int, want string) {
+		t.Helper()
+		write(t, h.path("next.yaml"), text)
+		expectRun(t, code, want, "clusters", "remove", "staging", "--config="+h.path("next.yaml"))
+	}
+	remove(0, "is a copy of "+h.path("config.yaml"))
+	noError(t, os.Rename(h.path("config.yaml"), h.path("lab.yaml")))
+	remove(1, "run: rm "+h.path("staging.token"))
 }
 
 func TestValidForLimitsOnlyACertificate(t *testing.T) {

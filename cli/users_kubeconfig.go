@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
@@ -96,10 +97,10 @@ func (k *userKubeconfig) write(
 		return "", err
 	}
 	w.startInGrantedCluster(kubeconfig, cfg)
-	if k.replaces && !w.startAsRecorded(kubeconfig, cfg, file) && len(kubeconfig.Contexts) > 1 {
-		w.warnings = append(w.warnings, fmt.Sprintf("it is not on record in which cluster the last kubeconfig of %s started, and this one starts in %s: "+
-			"if that is wrong, run kubectl --kubeconfig=%s config use-context NAME, and correct start-clusters.json beside the configuration",
-			client, w.start(kubeconfig), message.ShellWord(k.path)))
+	if k.replaces {
+		if err := k.keepStart(&w, kubeconfig, cfg, file); err != nil {
+			return "", err
+		}
 	}
 	k.warnings = w.warnings
 	k.notes = slices.Concat(notes, []string{describeStart(kubeconfig)})
@@ -119,6 +120,23 @@ func (k *userKubeconfig) write(
 	k.certificate = &certificate
 	k.recordedIn = filepath.Dir(file)
 	return w.start(kubeconfig), nil
+}
+
+// keepStart makes a kubeconfig start where the one that it replaces did. Without a record, it keeps the default,
+// unless that is doubtful for a token: a program would act on the other cluster with nobody watching.
+func (k *userKubeconfig) keepStart(w *kubeconfigOptions, kubeconfig *api.Config, cfg *config.Configuration, file string) error {
+	recorded, err := w.startAsRecorded(kubeconfig, cfg, file)
+	if err != nil || recorded || len(kubeconfig.Contexts) == 1 {
+		return err
+	}
+	if other := w.otherLikelyStart(kubeconfig, cfg); other != "" && w.token != "" {
+		return fmt.Errorf("nothing was changed, because it is not on record whether the last kubeconfig of %s started in %s or in %s. "+
+			"See its current-context, %s", w.client, other, w.start(kubeconfig), w.howToRecord(file, "CLUSTER"))
+	}
+	w.warn("it is not on record in which cluster the last kubeconfig of %s started, and this one starts in %s: "+
+		"if that is wrong, run kubectl --kubeconfig=%s config use-context NAME, and correct start-clusters.json beside the configuration",
+		w.client, w.start(kubeconfig), message.ShellWord(k.path))
+	return nil
 }
 
 // describeReach says from where a kubeconfig for a listener works, and how it survives the loss of this host.

@@ -17,7 +17,9 @@ const usersReissueLong = `Replace a user's credential after a laptop was stolen 
 command revokes all of the user's certificates and tokens permanently, on all
 hosts, and writes a kubeconfig with a new one. Grants stay, and so does a
 token's expires. A certificate is valid for a year, or for --valid-for. The
-kubeconfig starts in the cluster where the last one did, if that is on record.
+kubeconfig starts in the cluster where the last one did. If that cluster is
+gone, or is in doubt for a token, the command changes nothing, and says how to
+choose one.
 
 Run this command as root on the host with the CA key, while kuberelay runs
 there. Then run "kuberelay hosts update". A new token works on the other hosts

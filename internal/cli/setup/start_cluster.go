@@ -16,8 +16,11 @@ import (
 // refuse a new field. Every later release must be able to read it.
 const startsFile = "start-clusters.json"
 
+// StartsPath returns the path of the record of each [StartCluster], which an operator may edit.
+func StartsPath(dir string) string { return filepath.Join(dir, startsFile) }
+
 func readStarts(dir string) (map[string]string, error) {
-	path := filepath.Join(dir, startsFile)
+	path := StartsPath(dir)
 	var starts map[string]string
 	text, err := textfile.Read(path)
 	if err == nil {
@@ -50,14 +53,14 @@ func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 				return nil
 			}
 			return []string{fmt.Sprintf("%s still says that the kubeconfig of %s starts in %q, because %s has that client too: "+
-				"correct it before you issue another kubeconfig", filepath.Join(e.dir, startsFile), client, starts[client], user.path)}
+				"correct it before you issue another kubeconfig", StartsPath(e.dir), client, starts[client], user.path)}
 		}
 		starts[client] = cluster
 		if cluster == "" {
 			delete(starts, client)
 		}
 		text, _ := json.MarshalIndent(starts, "", "  ") // strings always marshal
-		err = saveFile(nil, filepath.Join(e.dir, startsFile), false, append(text, '\n'))
+		err = saveFile(nil, StartsPath(e.dir), false, append(text, '\n'))
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("the starting cluster of %s is not updated: %v", client, err)}

@@ -1,0 +1,126 @@
+// Package kubeconfigfile reads kubeconfigs, and the files that they name, as client-go does, but within the
+// limits of package bounded. client-go reads a file of any size, and has no hook for reading.
+package kubeconfigfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
+)
+
+// Load is [clientcmd.LoadFromFile] with a size limit.
+func Load(path string) (*api.Config, error) {
+	text, err := bounded.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	file, err := clientcmd.Load(text)
+	if err != nil {
+		return nil, err
+	}
+	file.Clusters = orEmpty(file.Clusters)
+	file.AuthInfos = orEmpty(file.AuthInfos)
+	file.Contexts = orEmpty(file.Contexts)
+	for _, cluster := range file.Clusters {
+		cluster.LocationOfOrigin = path
+	}
+	for _, user := range file.AuthInfos {
+		user.LocationOfOrigin = path
+	}
+	for _, context := range file.Contexts {
+		context.LocationOfOrigin = path
+	}
+	return file, nil
+}
+
+func orEmpty[T any](entries map[string]T) map[string]T {
+	if entries == nil {
+		return map[string]T{}
+	}
+	return entries
+}
+
+// Rules are client-go's loading rules, with a size limit for each file.
+type Rules struct {
+	*clientcmd.ClientConfigLoadingRules
+}
+
+// DefaultRules selects the files as kubectl does: only explicit, or if that is empty those in KUBECONFIG, or
+// ~/.kube/config.
+func DefaultRules(explicit string) Rules {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath = explicit
+	return Rules{rules}
+}
+
+// RulesForFile selects one file, which must exist.
+func RulesForFile(path string) Rules {
+	return Rules{&clientcmd.ClientConfigLoadingRules{ExplicitPath: path}}
+}
+
+// RulesForList selects a list of files, as in KUBECONFIG. None of them has to exist.
+func RulesForList(paths []string) Rules {
+	return Rules{&clientcmd.ClientConfigLoadingRules{Precedence: paths}}
+}
+
+// Load implements [clientcmd.ClientConfigLoader]. Its results and errors are those of client-go, except that an
+// error wraps its cause, and that the deprecated preferences are left out.
+func (r Rules) Load() (*api.Config, error) {
+	if err := r.Migrate(); err != nil {
+		return nil, err
+	}
+	if r.IsExplicitFile() {
+		if _, err := os.Stat(r.ExplicitPath); errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	files, errs := r.loadEach()
+	merged := api.NewConfig()
+	for _, file := range slices.Backward(files) { // the first file wins
+		merge(merged, file)
+	}
+	errs = append(errs, clientcmd.ResolveLocalPaths(merged))
+	return merged, utilerrors.NewAggregate(errs)
+}
+
+// loadEach returns the files that could be loaded, and an error for each other one that exists.
+func (r Rules) loadEach() (files []*api.Config, errs []error) {
+	var missing []string
+	for _, path := range r.GetLoadingPrecedence() {
+		if path == "" {
+			continue
+		}
+		file, err := Load(path)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			missing = append(missing, path)
+		case err != nil:
+			errs = append(errs, fmt.Errorf(`error loading config file "%s": %w`, path, err))
+		default:
+			files = append(files, file)
+		}
+	}
+	if r.WarnIfAllMissing && len(missing) > 0 && len(files) == 0 {
+		r.Warner.Warn(clientcmd.MissingConfigError{Missing: missing})
+	}
+	return files, errs
+}
+
+// merge copies what a file sets. An entry replaces the whole entry of the same name.
+func merge(into, file *api.Config) {
+	into.CurrentContext = cmp.Or(file.CurrentContext, into.CurrentContext)
+	maps.Copy(into.Clusters, file.Clusters)
+	maps.Copy(into.AuthInfos, file.AuthInfos)
+	maps.Copy(into.Contexts, file.Contexts)
+	maps.Copy(into.Extensions, file.Extensions)
+}

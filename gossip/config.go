@@ -17,11 +17,11 @@ import (
 // DefaultLabel is the label of a mesh unless another is configured.
 const DefaultLabel = "kuberelay"
 
-// Bounds on what a configuration may hold.
-const (
-	maxPeers = 64 // entries; each may stand for several addresses
-	maxCIDRs = 256
-)
+// MaxPeers is the most entries in [Config.Peers]. Each may stand for several addresses.
+const MaxPeers = 64
+
+// maxCIDRs is the most entries in [Config.AllowedCIDRs].
+const maxCIDRs = 256
 
 // Config configures gossip between kuberelay hosts. Leave it empty to disable gossip.
 type Config struct {
@@ -95,9 +95,9 @@ func (c Config) Validate() error {
 	if c.NodeName != "" {
 		problems = append(problems, field("nodeName", wire.CheckName(c.NodeName)))
 	}
-	if len(c.Peers) > maxPeers {
+	if len(c.Peers) > MaxPeers {
 		problems = append(problems,
-			message.FieldErrorf("peers", "%d: want at most %d; a host name or exec: can stand for many", len(c.Peers), maxPeers))
+			message.FieldErrorf("peers", "%d: want at most %d; a host name or exec: can stand for many", len(c.Peers), MaxPeers))
 	}
 	for i, peer := range c.Peers {
 		_, err := join.ParseSeed(peer)

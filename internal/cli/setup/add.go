@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
@@ -64,6 +65,9 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	}
 	others, err := o.otherPeers(cfg.Host, r.Host)
 	if err != nil {
+		return r, err
+	}
+	if err := checkPeerLimit(cfg, r.Host, len(others)); err != nil {
 		return r, err
 	}
 	r.OthersLackIt = len(others) > 0 && !o.isMember(cfg.Host, r.Host)
@@ -184,6 +188,20 @@ func (o *AddOptions) otherPeers(own, added *config.Host) ([]config.HostPeer, err
 		return nil, fmt.Errorf("the name %s is taken by a host of the installation: choose another name, or add --replace to write a new bundle for that host", added.Name)
 	}
 	return others, nil
+}
+
+// checkPeerLimit refuses a host that would make gossip.peers too long. others is the number of further peers that
+// stay in the host file.
+func checkPeerLimit(cfg *config.Configuration, added *config.Host, others int) error {
+	if !cfg.Gossip.Enabled() {
+		return nil
+	}
+	configured := len(cfg.Gossip.Peers) - len(cfg.Host.Peers) // loading has added those of the host file
+	if configured+others < gossip.MaxPeers {
+		return nil
+	}
+	return fmt.Errorf("cannot add %s: a host can have at most %d peers, and %s lists %d, besides %d in gossip.peers: "+
+		"remove a host first with kuberelay hosts remove", added.Name, gossip.MaxPeers, cfg.Host.Path, others, configured)
 }
 
 // isMember reports whether the installation already has a host with the name of the added one.

@@ -9,12 +9,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
-
-// maxSavedLogin bounds the file of a saved login.
-const maxSavedLogin = 4 << 20
 
 // savedLogin is the file in which kuberelay login keeps its tokens, as it was last read. The zero value is for
 // any other source. The file is not among the kubeconfig's, because a change of those ends the backoff of a failing
@@ -32,7 +30,7 @@ func readLogin(path string) savedLogin {
 		IDToken      string `json:"idToken"`
 		RefreshToken string `json:"refreshToken"`
 	}
-	text, err := fileperm.ReadSecret(path, maxSavedLogin)
+	text, err := fileperm.ReadSecret(path, bounded.File)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return savedLogin{path: path, problem: "you have logged out"}

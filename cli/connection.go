@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/kube/pin"
 )
 
@@ -108,7 +109,7 @@ func (c *connection) load() (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	kubeconfig := newClientConfig(c.loader(), overrides)
+	kubeconfig := newClientConfig(kubeconfigfile.LimitToken(c.loader(), overrides), overrides)
 	loaded, err := withKuberc{kubeconfig, c.kuberc}.ClientConfig()
 	if err != nil && c.follows {
 		return nil, c.explain(c.withContextNames(err))
@@ -203,10 +204,9 @@ func (c *connection) effective() (*clientcmd.ConfigOverrides, error) {
 
 // rules selects the files: only --kubeconfig, or those in KUBECONFIG, or
 // ~/.kube/config.
-func (c *connection) rules() *clientcmd.ClientConfigLoadingRules {
-	r := clientcmd.NewDefaultClientConfigLoadingRules()
+func (c *connection) rules() kubeconfigfile.Rules {
+	r := kubeconfigfile.DefaultRules(c.kubeconfig)
 	r.DefaultClientConfig = &clientcmd.DefaultClientConfig
-	r.ExplicitPath = c.kubeconfig
 	r.Warner = func(err error) {
 		text := err.Error()
 		c.missing.Store(&text)
@@ -251,7 +251,7 @@ func (c *connection) files() []string {
 // loader loads by its rules, but only once if a kubeconfig is a pipe, as in
 // --kubeconfig=<(sops -d config): the second time it would be empty, or block.
 type loader struct {
-	*clientcmd.ClientConfigLoadingRules
+	kubeconfigfile.Rules
 	piped *atomic.Pointer[api.Config]
 }
 
@@ -261,7 +261,7 @@ func (l loader) Load() (*api.Config, error) {
 		return kept.DeepCopy(), nil
 	}
 	once := slices.ContainsFunc(l.GetLoadingPrecedence(), isPipe)
-	k, err := l.ClientConfigLoadingRules.Load()
+	k, err := l.Rules.Load()
 	if err == nil && once {
 		l.piped.Store(k.DeepCopy())
 	}

@@ -10,10 +10,8 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
-
-// maxTokenFile bounds the size of --token-file. It is twice the length of the longest token.
-const maxTokenFile = 64 << 10
 
 // readToken returns the token in a file, or on standard input if file is "-". The token may be
 // prefixed with "Bearer ", or be inside an ExecCredential. The error for a file that cannot be opened
@@ -28,12 +26,9 @@ func readToken(file string, stdin io.Reader) (none secret.String, err error) {
 		defer f.Close()
 		from = f
 	}
-	raw, err := io.ReadAll(io.LimitReader(from, maxTokenFile+1))
-	switch {
-	case err != nil:
+	raw, err := bounded.Token.ReadAll(from, file)
+	if err != nil {
 		return none, fmt.Errorf("--token-file: %w", err)
-	case len(raw) > maxTokenFile:
-		return none, fmt.Errorf("--token-file: there are more than %d KiB: want one token", maxTokenFile>>10)
 	}
 	text := strings.TrimSpace(strings.TrimPrefix(string(raw), "\ufeff"))
 	var plugin struct{ Status struct{ Token string } }

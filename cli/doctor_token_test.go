@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
@@ -18,7 +19,7 @@ func TestATokenIsReadAsPeopleHaveIt(t *testing.T) {
 			t.Errorf("%q: %q, %v", text, got.Reveal(), err)
 		}
 	}
-	for _, text := range []string{"", "canary\ncanary", "\xff\xfec\x00", strings.Repeat("canary", maxTokenFile)} {
+	for _, text := range []string{"", "canary\ncanary", "\xff\xfec\x00", strings.Repeat("canary", int(bounded.Token))} {
 		if _, err := readToken("-", strings.NewReader(text)); err == nil || strings.Contains(err.Error(), "canary") {
 			t.Errorf("%.20q: %v, want an error without the text", text, err)
 		}

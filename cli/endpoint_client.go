@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -71,7 +72,7 @@ func (c *connection) endpointClient(path string) (*endpointClient, error) {
 			at.Proxy = http.ProxyURL(nil) // client-go would expect that name of an https proxy too
 			at.Dial = httpclient.EgressDial(h.URL, k.Endpoint().Proxy, nil, k.Endpoint().TLS)
 		}
-		client, err := rest.HTTPClientFor(at)
+		client, err := kubeconfigfile.HTTPClient(at)
 		if err != nil {
 			return nil, err
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/accounts"
 )
 
@@ -349,9 +350,8 @@ To revoke it, with that cluster's context:
 // adminKubeconfig returns a context of an administrator's kubeconfig. An empty path or context means
 // kubectl's default.
 func adminKubeconfig(path, context string) clientcmd.ClientConfig {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = path
 	overrides := &clientcmd.ConfigOverrides{CurrentContext: context}
+	rules := kubeconfigfile.LimitToken(kubeconfigfile.DefaultRules(path), overrides)
 	return withKuberc{kubeconfigReader: clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, overrides, os.Stdin)}
 }
 

@@ -15,6 +15,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 const kubercV1 = "kubectl.config.k8s.io/v1"
@@ -40,7 +42,7 @@ type preference struct {
 
 // pluginPolicy returns the exec plugin policy from the file that --kuberc or KUBERC names, or else
 // from ~/.kube/kuberc. As in kubectl, a missing or invalid file is an error only if it was named
-// explicitly.
+// explicitly. A file that is too large always is, because kubectl would apply its policy.
 func pluginPolicy(path string) (api.PluginPolicy, error) {
 	variable := os.Getenv("KUBERC")
 	if path == "" && variable == "off" {
@@ -49,7 +51,7 @@ func pluginPolicy(path string) (api.PluginPolicy, error) {
 	named := cmp.Or(path, variable)
 	file := cmp.Or(named, filepath.Join(clientcmd.RecommendedConfigDir, "kuberc"))
 	p, err := readPreference(file)
-	if err != nil && named != "" {
+	if err != nil && (named != "" || errors.Is(err, bounded.ErrTooLarge)) {
 		return api.PluginPolicy{}, fmt.Errorf("cannot tell which exec plugins the kuberc file allows: %w", err)
 	}
 	policy := api.PluginPolicy{PolicyType: p.Policy}
@@ -66,7 +68,7 @@ func pluginPolicy(path string) (api.PluginPolicy, error) {
 // readPreference returns the first document of a kuberc file that is a Preference of a known
 // version. Like kubectl, it skips the other documents, even broken ones.
 func readPreference(path string) (preference, error) {
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path)
 	if err != nil {
 		return preference{}, err
 	}

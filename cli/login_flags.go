@@ -22,16 +22,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/login"
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-const (
-	// maxClientSecret bounds the file with a client's secret.
-	maxClientSecret = 64 << 10
-	// automatic is the value of a flag that leaves the choice to kuberelay.
-	automatic = "auto"
-)
+// automatic is the value of a flag that leaves the choice to kuberelay.
+const automatic = "auto"
 
 // loginFlags say where and how to log in. A kubeconfig's exec section may have
 // them, too.
@@ -196,7 +193,7 @@ func readClientSecret(path string) (secret.String, error) {
 		}
 		path = filepath.Join(home, below)
 	}
-	text, err := fileperm.ReadSecret(path, maxClientSecret)
+	text, err := fileperm.ReadSecret(path, bounded.Token)
 	return secret.New(textfile.Value(text)), err
 }
 

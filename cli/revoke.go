@@ -14,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -148,9 +149,9 @@ func namesOrToken(args []string, in io.Reader) (names []string, err error) {
 
 // tokenOnInput returns the token on standard input with the prefix "Bearer ".
 func tokenOnInput(in io.Reader) (string, error) {
-	raw, err := io.ReadAll(io.LimitReader(in, maxTokenInput+1))
+	raw, err := bounded.Token.ReadAll(in, "standard input")
 	if err != nil {
-		return "", fmt.Errorf("standard input: %w", err)
+		return "", err
 	}
 	words := strings.Fields(string(textfile.Clean(raw)))
 	if len(words) == 2 && strings.EqualFold(words[0], "Bearer") {

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -111,7 +111,10 @@ func read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(io.LimitReader(f, strictyaml.MaxSize+1)) // strictyaml.Decode refuses what is larger
+	data, err := bounded.Document.ReadAll(f, path)
+	if errors.Is(err, bounded.ErrTooLarge) {
+		return nil, cause(err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot be read: %w", cause(err))
 	}

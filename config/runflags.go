@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -156,18 +154,11 @@ func (f RunFlags) Warnings(c *Configuration) (warnings []string) {
 
 // readRules reads a file with one policy, whose name is optional, or with only its list of rules.
 func readRules(path string) ([]policy.Rule, error) {
-	f, err := os.Open(path)
+	data, err := strictyaml.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("--rules: %w", err)
 	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, strictyaml.MaxSize+1)) // strictyaml.Decode refuses what is larger
-	if err != nil {
-		return nil, fmt.Errorf("--rules: %w", err)
-	}
-	if len(data) <= strictyaml.MaxSize {
-		data = textfile.Clean(data)
-	}
+	data = textfile.Clean(data)
 	var read policy.Config
 	document, err := strictyaml.DecodeWithList(data, &read, "rules")
 	var found problems

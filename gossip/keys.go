@@ -11,18 +11,14 @@ import (
 	"io"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-const (
-	// keyBytes is the length of an AES-256 key.
-	keyBytes = 32
-	// maxKeyFile is how many bytes of a key file are read: a key in base64 with
-	// white space around it is far shorter.
-	maxKeyFile = 1024
-)
+// keyBytes is the length of an AES-256 key.
+const keyBytes = 32
 
 // key is an encryption key. It prints as its ID.
 type key struct {
@@ -87,7 +83,7 @@ func CheckKeyFiles(paths ...string) error {
 }
 
 func loadKey(path string) (key, error) {
-	text, err := fileperm.ReadSecret(path, maxKeyFile)
+	text, err := fileperm.ReadSecret(path, bounded.Token)
 	if err != nil {
 		return key{}, err
 	}

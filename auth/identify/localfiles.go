@@ -1,9 +1,10 @@
 package identify
 
 import (
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // groupFile has the local groups. Unlike a directory service, it has no outages: a group that is missing from it
@@ -22,7 +23,7 @@ func localGroups(matches func(account) bool) []account { return localAccounts(gr
 func localUsers(matches func(account) bool) []account { return localAccounts(userFile, matches) }
 
 func localAccounts(file string, matches func(account) bool) (all []account) {
-	text, _ := os.ReadFile(file) // without the file, there are none
+	text, _ := bounded.ReadFile(file) // without the file, there are none
 	for line := range strings.Lines(string(text)) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 4) // name:password:ID:…, see passwd(5) and group(5)
 		if len(fields) < 4 || strings.IndexAny(fields[0], "#+-") == 0 {

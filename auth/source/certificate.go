@@ -8,12 +8,10 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
-
-// maxPEMFile is how many bytes of a certificate, key or CA file are read.
-const maxPEMFile = 8 << 20
 
 var (
 	// ErrEmptyFile is returned for an empty file, which is probably being written.
@@ -72,7 +70,7 @@ func ReadPEM(what string, data []byte, file string) ([]byte, error) {
 	if len(data) > 0 || file == "" {
 		return textfile.Clean(data), nil
 	}
-	data, err := readBounded(file, maxPEMFile)
+	data, err := bounded.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -72,7 +74,7 @@ func (c Kubeconfig) userConfig() (*rest.Config, error) {
 // kubeconfigContext is a context of a kubeconfig that was read.
 type kubeconfigContext struct {
 	path, name string
-	rules      *clientcmd.ClientConfigLoadingRules
+	rules      kubeconfigfile.Rules
 	file       *clientcmdapi.Config
 	context    *clientcmdapi.Context
 }
@@ -107,7 +109,7 @@ func (c Kubeconfig) open() (*kubeconfigContext, error) {
 	if err := fileperm.Secret(c.Path); err != nil {
 		return nil, err
 	}
-	k := &kubeconfigContext{path: c.Path, rules: &clientcmd.ClientConfigLoadingRules{ExplicitPath: c.Path}}
+	k := &kubeconfigContext{path: c.Path, rules: kubeconfigfile.RulesForFile(c.Path)}
 	var err error
 	k.file, err = c.Read()
 	if err != nil {
@@ -129,7 +131,7 @@ func (c Kubeconfig) open() (*kubeconfigContext, error) {
 // readable returns an [*fs.PathError] if the file cannot be read. client-go's error for that case does not
 // wrap the reason, and looks as if the content were wrong.
 func (c Kubeconfig) readable() error {
-	_, err := os.ReadFile(c.Path)
+	_, err := bounded.ReadFile(c.Path)
 	file, ok := errors.AsType[*fs.PathError](err)
 	if !ok {
 		return err
@@ -144,6 +146,9 @@ func (c Kubeconfig) readable() error {
 // restConfig returns client-go's configuration for the context.
 func (k *kubeconfigContext) restConfig() (*rest.Config, error) {
 	if err := refusePipes(k.namedFiles()...); err != nil {
+		return nil, fmt.Errorf("%s: %w", k, err)
+	}
+	if err := k.checkSizes(); err != nil {
 		return nil, fmt.Errorf("%s: %w", k, err)
 	}
 	config, err := clientcmd.NewNonInteractiveClientConfig(*k.file, k.name, &clientcmd.ConfigOverrides{}, k.rules).ClientConfig()
@@ -163,6 +168,19 @@ func (k *kubeconfigContext) restConfig() (*rest.Config, error) {
 		err = fileperm.Denied(file.Path, file)
 	}
 	return nil, fmt.Errorf("%s: %w", k, err)
+}
+
+// checkSizes refuses a file of the context that is too large, before client-go reads it.
+func (k *kubeconfigContext) checkSizes() error {
+	if err := kubeconfigfile.LimitUserToken(k.file.AuthInfos[k.context.AuthInfo]); err != nil {
+		return err
+	}
+	for _, path := range k.namedFiles() {
+		if err := bounded.File.Check(path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // namedFiles returns the paths that client-go opens for the context. Some may be empty.

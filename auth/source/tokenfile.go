@@ -1,18 +1,10 @@
 package source
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"os"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
-)
-
-const (
-	// maxTokenFile is how many bytes of a token file are read; kube-apiserver accepts 1
-	// MiB of headers.
-	maxTokenFile = 1 << 20
 )
 
 // TokenFile reads a bearer token from a file that only its owner can read.
@@ -45,7 +37,7 @@ func tokenFileSource(path, inline string) (*Source, error) {
 
 // ReadToken reads a bearer token. Its errors name the file and quote nothing of it.
 func ReadToken(path string) (*Credential, error) {
-	raw, err := readBounded(path, maxTokenFile)
+	raw, err := bounded.Token.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -54,18 +46,4 @@ func ReadToken(path string) (*Credential, error) {
 		return nil, fmt.Errorf("token file %s: %w", path, err)
 	}
 	return c, nil
-}
-
-// readBounded reads a whole file of at most limit bytes.
-func readBounded(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
-	err = errors.Join(err, f.Close())
-	if err == nil && int64(len(raw)) > limit {
-		err = fmt.Errorf("%s: larger than %d bytes", path, limit)
-	}
-	return raw, err
 }

@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/rest"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/cert"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // file writes a file that only its owner can read.
@@ -137,7 +139,7 @@ func TestFilesOfADaemon(t *testing.T) {
 	for want, open := range map[string]func() error{
 		"can be read or written by others": func() error { _, err := TokenFile(public); return err },
 		ErrEmptyToken.Error():              func() error { _, err := TokenFile(file(t, " \n")); return err },
-		"larger than 1048576 bytes":        func() error { _, err := TokenFile(file(t, strings.Repeat("x", maxTokenFile+1))); return err },
+		"is larger than 1 MiB":             func() error { _, err := TokenFile(file(t, strings.Repeat("x", int(bounded.Token)+1))); return err },
 		ErrKeyPair.Error():                 func() error { _, err := ClientCertificate(certFile, otherKey); return err },
 		ErrEmptyFile.Error():               func() error { _, err := ClientCertificate(certFile, file(t, "")); return err },
 		"client key: ": func() error {

@@ -18,7 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// maxFileBytes bounds the state file: a decision takes up to a kilobyte.
+// maxFileBytes bounds what is written to the state file: a decision takes up to a kilobyte.
 const maxFileBytes = 64 << 20
 
 // Open reads the state file, if it exists; an empty path means that decisions
@@ -62,7 +62,7 @@ func ReadState(path string) (State, error) {
 		return State{Version: 1}, nil
 	case err != nil:
 		return State{}, fmt.Errorf("%s: %w", path, errors.Unwrap(err))
-	case info.Size() > maxFileBytes || !info.Mode().IsRegular():
+	case !info.Mode().IsRegular():
 		return State{}, fmt.Errorf("%s: not written by kuberelay: remove it, or set another path", path)
 	}
 	if err := fileperm.Opened(path, info); err != nil { // anyone who can write it can lift a revocation
@@ -216,7 +216,7 @@ func (s *Store) write(state *State) error {
 	case err != nil:
 		return err
 	case len(raw) >= s.limit:
-		return fmt.Errorf("too many decisions: their file would exceed %d bytes, and could not be read again", s.limit)
+		return fmt.Errorf("too many decisions: their file would exceed %d bytes", s.limit)
 	}
 	restored := s.file.restored || s.changed()
 	if err := fileperm.WriteSecret(s.path, append(raw, '\n')); err != nil {

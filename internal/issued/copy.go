@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -66,7 +67,7 @@ func markAsCopy(dir string) error {
 // CopyWarning returns a warning if the record in dir came from another host, which may have issued further
 // certificates since; otherwise "".
 func CopyWarning(dir string) string {
-	text, err := os.ReadFile(filepath.Join(dir, Directory, authority.CopyMarker))
+	text, err := bounded.ReadFile(filepath.Join(dir, Directory, authority.CopyMarker))
 	if err != nil {
 		return ""
 	}

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -29,9 +30,6 @@ type Config struct {
 	// URL is the webhook's address. Use it instead of URLFile if the address is not secret.
 	URL string `yaml:"url"`
 }
-
-// maxURL bounds the file with the URL.
-const maxURL = 4 << 10
 
 // Enabled reports whether notices are sent.
 func (c Config) Enabled() bool { return c != Config{} }
@@ -55,7 +53,7 @@ func (c Config) Address() (string, error) {
 	if c.URLFile == "" {
 		return c.URL, nil
 	}
-	text, err := fileperm.ReadSecret(c.URLFile, maxURL)
+	text, err := fileperm.ReadSecret(c.URLFile, bounded.Token)
 	if err != nil {
 		return "", err
 	}

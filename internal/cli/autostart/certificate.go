@@ -14,12 +14,13 @@ import (
 	"slices"
 
 	"go.uber.org/zap"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -52,7 +53,7 @@ func parseCertificate(text []byte) (*certificate, error) {
 }
 
 func (u User) readCertificate(p Proxy) (*certificate, error) {
-	text, err := os.ReadFile(u.certificateFile(p))
+	text, err := bounded.ReadFile(u.certificateFile(p))
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +158,7 @@ func (u User) tlsProblem(p Proxy) string {
 	if fileperm.Secret(u.certificateFile(p)) != nil {
 		return "unprotected, since others can read its key"
 	}
-	file, err := clientcmd.LoadFromFile(p.Kubeconfig)
+	file, err := kubeconfigfile.Load(p.Kubeconfig)
 	if err != nil || file.Clusters[p.Context()] == nil {
 		return "" // there is no context to protect
 	}

@@ -12,11 +12,11 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -80,7 +80,7 @@ func load(files []string) (kubeconfig, error) {
 		}
 	}
 	var err error
-	k.Config, err = (&clientcmd.ClientConfigLoadingRules{Precedence: k.files}).Load()
+	k.Config, err = kubeconfigfile.RulesForList(k.files).Load()
 	if err != nil {
 		return k, kubecred.ExplainLoadError(err)
 	}
@@ -141,7 +141,7 @@ func (p Proxy) isShadowedBy(c *api.Context) bool {
 	if p.Unit == "" || filestate.SameFile(p.Kubeconfig, c.LocationOfOrigin) {
 		return false
 	}
-	file, err := clientcmd.LoadFromFile(p.Kubeconfig)
+	file, err := kubeconfigfile.Load(p.Kubeconfig)
 	return err == nil && file.Contexts[p.Original] != nil
 }
 

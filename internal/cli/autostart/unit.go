@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
@@ -106,7 +107,7 @@ func (u User) List() ([]Proxy, error) {
 			continue
 		}
 		path := filepath.Join(u.Units, entry.Name())
-		text, err := os.ReadFile(path)
+		text, err := bounded.ReadFile(path)
 		if err != nil {
 			errs = append(errs, err)
 			continue

@@ -10,12 +10,12 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
 // extension marks the entries of a kubeconfig that this package has added. It changes no others.
@@ -58,7 +58,7 @@ type Kubeconfig struct {
 // Open reads the files that kubectl would merge. None of them has to exist.
 func Open(files []string, h *Host) (*Kubeconfig, error) {
 	files = slices.DeleteFunc(slices.Clone(files), func(file string) bool { return file == "" })
-	merged, err := (&clientcmd.ClientConfigLoadingRules{Precedence: files}).Load()
+	merged, err := kubeconfigfile.RulesForList(files).Load()
 	if err != nil || len(files) == 0 {
 		return nil, kubecred.ExplainLoadError(cmp.Or(err, os.ErrNotExist))
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
 // A stored credential is a kubeconfig with one context and one user, and refers to no other file.
@@ -117,7 +118,7 @@ func Load(path string) *Credential { return load(path, userContext) }
 func LoadForHealthChecks(path string) *Credential { return load(path, healthContext) }
 
 func load(path, context string) *Credential {
-	k, err := clientcmd.LoadFromFile(path)
+	k, err := kubeconfigfile.Load(path)
 	if err != nil || k.Contexts[context] == nil {
 		return nil
 	}

@@ -3,21 +3,17 @@ package kubecred
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"runtime"
 	"syscall"
 
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-const (
-	// maxFile bounds a kubeconfig, and each file that it refers to.
-	maxFile = 4 << 20
-	flatten = "kubectl config view --flatten --minify"
-)
+const flatten = "kubectl config view --flatten --minify"
 
 // readFunc returns the text of the file at an absolute path.
 type readFunc func(path string) ([]byte, error)
@@ -74,9 +70,6 @@ func readFile(path string) ([]byte, error) {
 			return nil, err
 		}
 	}
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if len(text) > maxFile {
-		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("larger than %d MiB", maxFile>>20)}
-	}
+	text, err := bounded.Document.ReadAll(f, path)
 	return textfile.Clean(text), err
 }

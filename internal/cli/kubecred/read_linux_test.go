@@ -57,7 +57,7 @@ func TestRootReadsOnlyWhatTheUserCanRead(t *testing.T) {
 		"omitted data":                    {"k home/k 'client-key-data: DATA+OMITTED!'", "home/k", "not base64"},
 		"another kind":                    {"echo 'kind: Pod' > home/k", "home/k", "not Config"},
 		"a named pipe":                    {"mkfifo home/k", "home/k", "not a regular file"},
-		"a huge file":                     {"truncate -s 1G home/k", "home/k", "larger than 4 MiB"},
+		"a huge file":                     {"truncate -s 1G home/k", "home/k", "larger than 16 MiB"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got *Credential

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 
@@ -105,7 +105,7 @@ func (c *Credential) send(
 	if err != nil { // not wrapped: it may quote the password in a proxy-url
 		return 0, nil, errors.New("its kubeconfig has an invalid certificate-authority or proxy-url")
 	}
-	transport, err := rest.TransportFor(settings)
+	transport, err := kubeconfigfile.Transport(settings)
 	if err != nil {
 		return 0, nil, err
 	}

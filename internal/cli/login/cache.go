@@ -13,12 +13,10 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filelock"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
-
-// maxFile bounds a login's file: issuers' responses are bounded, too.
-const maxFile = 4 << 20
 
 // ErrUnusable means that the file of a login cannot be read. [Login.New] replaces it.
 var ErrUnusable = errors.New("the saved login cannot be used")
@@ -87,7 +85,7 @@ func (l *Login) open() (*file, error) {
 // read returns the login, or an empty one if there is none. It refuses a file
 // that others can read or own.
 func (f *file) read() (entry, error) {
-	raw, err := fileperm.ReadSecret(f.path, maxFile)
+	raw, err := fileperm.ReadSecret(f.path, bounded.File)
 	if errors.Is(err, fs.ErrNotExist) {
 		return entry{}, nil
 	}

@@ -1,13 +1,14 @@
 package login
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -27,8 +28,12 @@ func (f *file) salvage() salvaged {
 		return salvaged{}
 	}
 	defer opened.Close()
+	raw, err := bounded.File.ReadAll(opened, f.path)
+	if err != nil {
+		return salvaged{}
+	}
 	var found salvaged
-	if err := json.NewDecoder(io.LimitReader(opened, maxFile)).Decode(&found.entry); err != nil {
+	if err := json.NewDecoder(bytes.NewReader(raw)).Decode(&found.entry); err != nil {
 		return salvaged{}
 	}
 	info, err := opened.Stat()

@@ -12,6 +12,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -41,11 +42,11 @@ type keyChecks struct {
 func (l *Login) withdrawn(ctx context.Context, f *file, token string) bool {
 	path := f.path + ".keys"
 	var checks keyChecks
-	if raw, err := fileperm.ReadSecret(path, maxFile); err == nil {
+	if raw, err := fileperm.ReadSecret(path, bounded.File); err == nil {
 		_ = json.Unmarshal(raw, &checks) // see keyChecks
 	}
 	defer func() {
-		if raw, err := json.Marshal(checks); err == nil {
+		if raw, err := json.Marshal(checks); err == nil && bounded.File.Check(path) == nil {
 			_ = os.WriteFile(path, raw, 0o600) // see keyChecks
 		}
 	}()

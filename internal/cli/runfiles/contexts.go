@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // The command's kubeconfig also has the user's other contexts. If they were missing, a script would
@@ -29,7 +30,7 @@ const contextPath = "/contexts/"
 
 // refuseContexts starts the server of the other contexts, and returns its address.
 func (d *Directory) refuseContexts(others []string) (address string, err error) {
-	pair, err := tls.LoadX509KeyPair(d.CertFile, d.KeyFile)
+	pair, err := textfile.KeyPair(d.CertFile, d.KeyFile)
 	if err != nil {
 		return "", err
 	}

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/client-go/tools/clientcmd/api/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
@@ -74,7 +75,7 @@ func (d *Directory) readKubeconfig() []byte {
 	if info, err := os.Stat(d.kubeconfig()); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	content, _ := os.ReadFile(d.kubeconfig())
+	content, _ := bounded.ReadFile(d.kubeconfig())
 	return content
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
@@ -91,7 +92,7 @@ func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string,
 	default:
 		return args, "if this shell's start-up files set KUBECONFIG, its commands do not go through kuberelay run", nil
 	}
-	if text, err := os.ReadFile(own); err == nil && execsAnotherShell.Match(text) {
+	if text, err := bounded.ReadFile(own); err == nil && execsAnotherShell.Match(text) {
 		warning = own + " may replace the shell with another program: if KUBECONFIG is set there or later, commands do not go through kuberelay run"
 	}
 	defer d.advanceAccessTimes()

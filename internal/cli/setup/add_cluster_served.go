@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,8 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // uidTimeout bounds the UID request to a configured cluster, which may be down.
@@ -42,7 +43,10 @@ func (c *cluster) isSameAs(ctx context.Context, uid string, served *config.Clust
 	if err != nil {
 		return false // kuberelay check reports that
 	}
-	rules := &clientcmd.ClientConfigLoadingRules{ExplicitPath: served.Kubeconfig.Path}
+	rules := kubeconfigfile.RulesForFile(served.Kubeconfig.Path)
+	if current := file.Contexts[file.CurrentContext]; current != nil && kubeconfigfile.LimitUserToken(file.AuthInfos[current.AuthInfo]) != nil {
+		return false // kuberelay check reports that
+	}
 	kubeconfig := clientcmd.NewNonInteractiveClientConfig(*file, file.CurrentContext, &clientcmd.ConfigOverrides{}, rules)
 	settings, err := kubeconfig.ClientConfig()
 	if err != nil {
@@ -56,7 +60,7 @@ func (c *cluster) isSameAs(ctx context.Context, uid string, served *config.Clust
 	if direct && (sameURL(settings.Host) || slices.ContainsFunc(served.Servers, sameURL)) {
 		return true
 	}
-	token, _ := os.ReadFile(settings.BearerTokenFile) // without a file, there are no claims
+	token, _ := bounded.ReadFile(settings.BearerTokenFile) // without a file, there are no claims
 	issuer := c.forOtherAccount()
 	if issued, _, _ := issuer.issued(ctx, claimsOf(string(token))); issued {
 		return true

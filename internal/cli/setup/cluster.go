@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"time"
 
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
 // cluster is an API client that uses the administrator's kubeconfig.
@@ -64,7 +64,7 @@ func connect(o *Options) (*cluster, error) {
 		if proxy := environmentProxy(c.server.Server); proxy != nil && settings.Proxy == nil {
 			settings.Proxy = http.ProxyURL(proxy)
 		}
-		c.client, err = rest.HTTPClientFor(settings)
+		c.client, err = kubeconfigfile.HTTPClient(settings)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("context %q: %w", name, err)

@@ -2,16 +2,16 @@ package setup
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -23,7 +23,7 @@ func clusterFiles(dir, name string) (kubeconfig, token string) {
 // generatedServer returns the server entry of a kubeconfig that kuberelay init or clusters add generated
 // for the given token file. It returns nil for any other kubeconfig.
 func generatedServer(kubeconfig, name, token string) *api.Cluster {
-	k, err := clientcmd.LoadFromFile(kubeconfig)
+	k, err := kubeconfigfile.Load(kubeconfig)
 	if err != nil || k.AuthInfos[name] == nil || k.AuthInfos[name].TokenFile != token {
 		return nil
 	}
@@ -34,7 +34,7 @@ func generatedServer(kubeconfig, name, token string) *api.Cluster {
 // cluster was renamed in the configuration.
 func entryName(c *config.Cluster) string {
 	original := strings.TrimSuffix(filepath.Base(c.Kubeconfig.Path), ".kubeconfig")
-	k, err := clientcmd.LoadFromFile(c.Kubeconfig.Path)
+	k, err := kubeconfigfile.Load(c.Kubeconfig.Path)
 	if err == nil && len(k.Clusters) == 1 && k.Clusters[original] != nil {
 		return original
 	}
@@ -44,7 +44,7 @@ func entryName(c *config.Cluster) string {
 // healthTokenFile returns the token file in a cluster's kubeconfig; "" unless kuberelay has generated that.
 func healthTokenFile(c *config.Cluster) string {
 	name := entryName(c)
-	k, err := clientcmd.LoadFromFile(c.Kubeconfig.Path)
+	k, err := kubeconfigfile.Load(c.Kubeconfig.Path)
 	if err != nil || k.Clusters[name] == nil || k.AuthInfos[name] == nil {
 		return ""
 	}
@@ -59,7 +59,7 @@ type Account struct{ Namespace, Name string }
 
 // accountIn returns the service account of the token in a file; nil if that is not known.
 func accountIn(path string) *Account {
-	token, _ := os.ReadFile(path) // without a file, there are no claims
+	token, _ := bounded.ReadFile(path) // without a file, there are no claims
 	if namespace, name, ok := claimsOf(string(token)).account(); ok {
 		return &Account{namespace, name}
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
 // localContexts updates the local users' kubeconfig after a configuration change: it adds contexts for new
@@ -22,7 +23,7 @@ func (s *siblings) localContexts(
 	old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
 ) (files []replacement, warnings []string) {
 	path := filepath.Join(filepath.Dir(s.file), clientKubeconfig)
-	k, err := clientcmd.LoadFromFile(path)
+	k, err := kubeconfigfile.Load(path)
 	if err != nil {
 		return nil, nil
 	}

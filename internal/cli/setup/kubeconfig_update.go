@@ -7,12 +7,13 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
 // updatedKubeconfig returns the kubeconfig at path with the server and the credential of a generated one.
 // What an operator has added stays. If the file is missing or damaged, it returns generated.
 func updatedKubeconfig(path string, generated []byte) []byte {
-	k, err := clientcmd.LoadFromFile(path)
+	k, err := kubeconfigfile.Load(path)
 	if err != nil {
 		return generated
 	}

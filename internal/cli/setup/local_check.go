@@ -12,12 +12,12 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -98,7 +98,7 @@ func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configura
 	if !fileExists(path) || findSiblings(ctx, file, cfg).mayBeCopy() {
 		return nil, nil
 	}
-	loaded, err := clientcmd.LoadFromFile(path)
+	loaded, err := kubeconfigfile.Load(path)
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return nil, fmt.Errorf("cannot check the local users' kubeconfig: %w", err)
 	}

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -35,7 +35,7 @@ func (k *localKubeconfig) trustOf(entry *api.Cluster, server *url.URL) (*tls.Con
 			path = filepath.Join(filepath.Dir(k.path), path)
 		}
 		var err error
-		if cas, err = os.ReadFile(path); err != nil {
+		if cas, err = bounded.ReadFile(path); err != nil {
 			return nil, err
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
 // RenewOptions say what to renew.
@@ -255,7 +256,7 @@ func (r *renewal) fromCA() error {
 func (r *renewal) trustCA(old *x509.Certificate, a *authority.Authority) {
 	path := filepath.Join(r.dir, clientKubeconfig)
 	r.warn("copies of %s, and other kubeconfigs that trust the self-signed certificate, no longer work: print new ones with kuberelay kubeconfig, and restart the programs that use them", path)
-	k, err := clientcmd.LoadFromFile(path)
+	k, err := kubeconfigfile.Load(path)
 	if err != nil {
 		return // the warning says what to do
 	}

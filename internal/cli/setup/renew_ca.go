@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -156,7 +157,7 @@ func (r *renewal) trustSuccessor(successor *x509.Certificate, former []*x509.Cer
 // trustInKubeconfig updates the kubeconfig of this machine's users, if there is one.
 func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.Certificate) {
 	path := filepath.Join(r.dir, clientKubeconfig)
-	k, err := clientcmd.LoadFromFile(path)
+	k, err := kubeconfigfile.Load(path)
 	if err != nil {
 		return // it is one of the kubeconfigs that the operator has to replace
 	}

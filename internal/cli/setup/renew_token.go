@@ -6,23 +6,23 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"time"
 
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // addToken replaces a token, unless the current one is of the same service account and signing key,
 // was not revoked, and lasts longer. It reports whether it has replaced the token.
 func (r *renewal) addToken(path, token string, revoked bool) (replaced bool) {
-	current, _ := os.ReadFile(path) // a missing file is reported when it is replaced
+	current, _ := bounded.ReadFile(path) // a missing file is reported when it is replaced
 	old := claimsOf(string(current))
 	next := claimsOf(token)
 	longer := next.Expiry != 0 && (old.Expiry == 0 || old.Expiry > next.Expiry)
@@ -178,7 +178,7 @@ func (r *renewal) clusterOfToken(c *cluster, path string) (_ *config.Cluster, sa
 }
 
 func trustedCAs(server *api.Cluster) caBundle {
-	inFile, _ := os.ReadFile(server.CertificateAuthority) // most kubeconfigs name no file
+	inFile, _ := bounded.ReadFile(server.CertificateAuthority) // most kubeconfigs name no file
 	return pemcert.Parse(slices.Concat(server.CertificateAuthorityData, inFile))
 }
 
@@ -222,7 +222,7 @@ func (r *renewal) renewServer(
 	if next == stored {
 		return stored, nil
 	}
-	k, err := clientcmd.LoadFromFile(served.Kubeconfig.Path)
+	k, err := kubeconfigfile.Load(served.Kubeconfig.Path)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -78,6 +79,9 @@ func (d *disk) replaceAfter(files []replacement, step func() error) error {
 		}
 		if err := checkSafePath(f.path, target); err != nil {
 			return fmt.Errorf("cannot replace %s, because another user could redirect the write: %w", f.path, err)
+		}
+		if err := bounded.File.Check(f.path); err != nil { // the caller cannot have read what would be lost
+			return err
 		}
 		info, err := os.Stat(target)
 		if err != nil {

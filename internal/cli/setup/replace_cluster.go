@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -51,7 +51,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, e *configE
 		return err
 	}
 	kubeconfig = updatedKubeconfig(r.Kubeconfig, kubeconfig)
-	if previous, _ := os.ReadFile(r.Kubeconfig); r.Former != nil && bytes.Equal(previous, kubeconfig) {
+	if previous, _ := bounded.ReadFile(r.Kubeconfig); r.Former != nil && bytes.Equal(previous, kubeconfig) {
 		r.Warnings = append(r.Warnings, "the cluster has the same address and CA as before, so a running kuberelay may still expect the earlier cluster there: "+
 			"if kuberelay status says that its servers belong to another cluster, restart each host")
 	}
@@ -116,7 +116,7 @@ func (r *AddedCluster) checkReplaceable(served *config.Cluster, entry string) er
 // keepOrChooseAccount reuses the current token's service account if the cluster issued that token, for
 // example when only its address changed. Otherwise it chooses a new account.
 func (r *AddedCluster) keepOrChooseAccount(ctx context.Context, c *cluster) error {
-	token, _ := os.ReadFile(r.Token) // without a file, there are no claims
+	token, _ := bounded.ReadFile(r.Token) // without a file, there are no claims
 	old := claimsOf(string(token))
 	oldAccount := c.forOtherAccount()
 	issued, revoked, err := oldAccount.issued(ctx, old)

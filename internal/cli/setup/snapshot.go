@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // snapshot has the content of files when a command began. The lock excludes only other commands, and not
@@ -33,7 +33,7 @@ func contentOf(path string) []byte {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	text, _ := strictyaml.ReadFile(path)
+	text, _ := bounded.ReadFile(path)
 	return text
 }
 

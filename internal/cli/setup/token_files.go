@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // tokenFiles returns the token files of the credentials and of the clusters' health checks, each once.
@@ -47,7 +47,10 @@ func (r *renewal) readTokenFile(ctx context.Context, path string) (tokenFile, er
 		t.source = systemdCredentialAt(path).source(ctx, r.dir)
 	}
 	var err error
-	t.content, err = os.ReadFile(t.name())
+	t.content, err = bounded.ReadFile(t.name())
+	if errors.Is(err, bounded.ErrTooLarge) {
+		return t, err
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return t, fmt.Errorf("%w: run this as root", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"time"
 
@@ -17,7 +16,9 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -110,7 +111,7 @@ func getWith(ctx context.Context, server *api.Cluster, token string) (code int, 
 		settings.Proxy = http.ProxyURL(nil) // client-go would verify an https proxy as if it were the server
 		settings.Dial = httpclient.EgressDial(e.URL, e.Proxy, nil, e.TLS)
 	}
-	transport, err := rest.TransportFor(settings)
+	transport, err := kubeconfigfile.Transport(settings)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -149,7 +150,7 @@ func tryBundled(ctx context.Context, cfg *config.Configuration, files []replacem
 		path := cfg.Clusters[i].Kubeconfig.Path
 		text := bundled(path)
 		if text == nil {
-			text, _ = os.ReadFile(path) // kuberelay check reports a file that cannot be read
+			text, _ = bounded.ReadFile(path) // kuberelay check reports a file that cannot be read
 		}
 		k, err := clientcmd.Load(text)
 		if err != nil || k.Clusters[name] == nil || k.AuthInfos[name] == nil {

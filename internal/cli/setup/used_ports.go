@@ -9,9 +9,8 @@ import (
 	"net/url"
 	"path/filepath"
 
-	"k8s.io/client-go/tools/clientcmd"
-
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -27,7 +26,7 @@ type usedPorts map[int]string
 func readUsedPorts(dir string, cfg *config.Configuration) (usedPorts, error) {
 	used := usedPorts{}
 	// Earlier releases kept no record, but added each cluster to the kubeconfig of the machine's users.
-	if k, err := clientcmd.LoadFromFile(filepath.Join(dir, clientKubeconfig)); err == nil {
+	if k, err := kubeconfigfile.Load(filepath.Join(dir, clientKubeconfig)); err == nil {
 		for name, c := range k.Clusters {
 			if server, err := url.Parse(c.Server); err == nil {
 				used.add(server.Host, name)

@@ -12,6 +12,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -29,7 +31,7 @@ func Replace(path string, content []byte) (undo func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	before, err := os.ReadFile(path)
+	before, err := bounded.ReadFile(path)
 	if err != nil || bytes.Equal(before, content) {
 		return nil, err
 	}
@@ -66,7 +68,7 @@ func followLinks(path string) string {
 // ifUnchanged returns a function that calls undo if a file still has the content that was written.
 func ifUnchanged(path string, written []byte, undo func() error) func() error {
 	return func() error {
-		if current, _ := os.ReadFile(path); !bytes.Equal(current, written) {
+		if current, _ := bounded.ReadFile(path); !bytes.Equal(current, written) {
 			return fmt.Errorf("%s was changed while this command ran, so it is not restored: run the command again", path)
 		}
 		return undo()
@@ -92,7 +94,7 @@ func EditKubeconfig(path string, change func(*api.Config)) (undo func() error, e
 		return nil, err
 	}
 	defer unlock()
-	file, err := clientcmd.LoadFromFile(path)
+	file, err := kubeconfigfile.Load(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		file = api.NewConfig()
 		err = nil

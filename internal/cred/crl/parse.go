@@ -9,8 +9,8 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -20,7 +20,7 @@ func Read(path string, authorities []*x509.Certificate) (*Lists, error) {
 	if err := fileperm.Public(path); err != nil {
 		return nil, err
 	}
-	file, err := os.ReadFile(path)
+	file, err := bounded.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

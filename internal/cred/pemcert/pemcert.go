@@ -6,8 +6,8 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -42,7 +42,7 @@ func Extract(text []byte) (certificates []byte) {
 
 // ExtractFile is [Extract] for a file, which must contain a valid certificate.
 func ExtractFile(path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -23,7 +24,7 @@ func Load(path string, log *zap.Logger) (key [size]byte) {
 	if path == "" {
 		return key
 	}
-	content, unusable := fileperm.ReadSecret(path, size+sha256.Size+1)
+	content, unusable := fileperm.ReadSecret(path, bounded.File)
 	if len(content) > size && bytes.Equal(content, encode([size]byte(content))) {
 		return [size]byte(content)
 	}

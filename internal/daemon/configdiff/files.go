@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // Files are digests of the keys, certificates and credentials that a configuration names, by path.
@@ -46,7 +47,7 @@ func readRegular(path string) (content []byte, ok bool) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil, false
 	}
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path)
 	return content, err == nil
 }
 

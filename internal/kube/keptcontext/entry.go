@@ -1,14 +1,17 @@
 package keptcontext
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"sync"
 
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // Entry is a cluster or a credential that names a kubeconfig without a context. It is safe for concurrent use.
@@ -116,8 +119,11 @@ func (e *Entry) Read(path string) (*api.Config, error) {
 
 // Load reads a kubeconfig as it is. Its error quotes nothing of the content.
 func Load(path string) (*api.Config, error) {
-	// LoadingRules resolve the paths in a kubeconfig against its directory.
-	k, err := (&clientcmd.ClientConfigLoadingRules{ExplicitPath: path}).Load()
+	// The rules resolve the paths in a kubeconfig against its directory.
+	k, err := kubeconfigfile.RulesForFile(path).Load()
+	if errors.Is(err, bounded.ErrTooLarge) {
+		return nil, err
+	}
 	if err != nil { // not wrapped, because it may quote the file
 		return nil, fmt.Errorf("%s is not a valid kubeconfig: check it with kubectl config view --kubeconfig=%[1]s", path)
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -12,15 +11,15 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // The file is stored data: every later release must open each version.
 const (
-	suffix       = ".contexts"
-	version      = 1
-	maxFileBytes = 16 << 20
+	suffix  = ".contexts"
+	version = 1
 )
 
 // document is the file's content, in JSON.
@@ -86,12 +85,7 @@ func readFile(path string) ([]byte, error) {
 	if err := checkWriters(path); err != nil {
 		return nil, err
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxFileBytes)) // a longer file is no valid JSON then
+	return bounded.ReadFile(path)
 }
 
 // checkWriters refuses a pipe, and a file in which another user could have chosen a cluster. A command that runs as

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // ofConn returns the peer of c, whose socket is fd. Package net has already asked the kernel for the addresses of its
@@ -124,7 +125,7 @@ func addrPort(a unix.Sockaddr) (netip.AddrPort, bool) {
 const overflowUID = 65534
 
 var configuredOverflowUID = sync.OnceValue(func() uint32 {
-	b, err := os.ReadFile("/proc/sys/kernel/overflowuid")
+	b, err := bounded.ReadFile("/proc/sys/kernel/overflowuid")
 	if err != nil {
 		return overflowUID
 	}

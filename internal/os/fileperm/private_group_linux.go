@@ -3,12 +3,13 @@ package fileperm
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // accountsDirectory has the files passwd(5) and group(5). Tests replace it.
@@ -38,7 +39,7 @@ func hasPrivateGroup(path string, info fs.FileInfo) bool {
 
 // entriesWithGID returns the fields, at least four, of each line that has gid in the given column.
 func entriesWithGID(file string, column, gid int) (entries [][]string) {
-	text, _ := os.ReadFile(filepath.Join(accountsDirectory, file)) // without entries, no group is private
+	text, _ := bounded.ReadFile(filepath.Join(accountsDirectory, file)) // without entries, no group is private
 	for line := range strings.SplitSeq(string(text), "\n") {
 		if fields := strings.Split(line, ":"); len(fields) >= 4 && fields[column] == strconv.Itoa(gid) {
 			entries = append(entries, fields)

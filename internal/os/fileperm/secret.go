@@ -2,14 +2,13 @@ package fileperm
 
 import (
 	"cmp"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -27,9 +26,9 @@ func Secret(path string) error {
 	return secret(path, info)
 }
 
-// ReadSecret returns the content of a file that [Secret] accepts, at most its
-// first limit bytes. Each error names the file.
-func ReadSecret(path string, limit int64) ([]byte, error) {
+// ReadSecret returns the content of a file that [Secret] accepts, and that is not larger
+// than limit. Each error names the file.
+func ReadSecret(path string, limit bounded.Limit) ([]byte, error) {
 	if err := Secret(path); err != nil { // first, because opening a named pipe blocks
 		return nil, err
 	}
@@ -45,11 +44,7 @@ func ReadSecret(path string, limit int64) ([]byte, error) {
 	if err := secret(path, info); err != nil { // the file may have been replaced
 		return nil, err
 	}
-	content, err := io.ReadAll(io.LimitReader(f, limit))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return content, nil
+	return limit.ReadAll(f, path)
 }
 
 func secret(path string, info fs.FileInfo) error {

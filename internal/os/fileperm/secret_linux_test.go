@@ -12,7 +12,7 @@ import (
 // TestASecretThatCannotBeReadIsNamed reads this process's memory from the address 0 on,
 // which fails.
 func TestASecretThatCannotBeReadIsNamed(t *testing.T) {
-	if _, err := fileperm.ReadSecret("/proc/self/mem", 8); err == nil || !strings.HasPrefix(err.Error(), "/proc/self/mem: ") {
+	if _, err := fileperm.ReadSecret("/proc/self/mem", 8); err == nil || !strings.HasPrefix(err.Error(), "read /proc/self/mem: ") {
 		t.Errorf("%v, want an error that names the file", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -63,8 +64,8 @@ func TestNoMoreIsReadThanTheLimit(t *testing.T) {
 	if err := os.WriteFile(path, []byte("0123456789"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for limit, want := range map[int64]string{4: "0123", 10: "0123456789", 100: "0123456789"} {
-		if got, err := fileperm.ReadSecret(path, limit); err != nil || string(got) != want {
+	for limit, want := range map[bounded.Limit]string{4: "", 10: "0123456789", 100: "0123456789"} {
+		if got, err := fileperm.ReadSecret(path, limit); errors.Is(err, bounded.ErrTooLarge) != (want == "") || string(got) != want {
 			t.Errorf("Read(%d) = %q, %v, want %q", limit, got, err, want)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // secretMode is the mode with which [os.CreateTemp] creates a file.
@@ -16,6 +18,7 @@ func WriteSecret(path string, content []byte) error { return Write(path, content
 
 // Write puts the content into a new file with the given mode, and renames that
 // file to path, so that at any time there is either the old file or the new one.
+// It refuses to replace a file that is too large to read.
 func Write(path string, content []byte, mode os.FileMode) error {
 	return writeFile(path, content, mode, nil)
 }
@@ -37,6 +40,9 @@ func copyOwner(f *os.File, from os.FileInfo) {
 }
 
 func writeFile(path string, content []byte, mode os.FileMode, old os.FileInfo) error {
+	if err := bounded.File.Check(path); err != nil { // the caller cannot have read what would be lost
+		return err
+	}
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return err

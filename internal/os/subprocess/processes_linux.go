@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // execWait bounds the wait for a process that may be within execve, where its environment reads as empty.
@@ -35,11 +37,11 @@ func listProcesses(marker string) (all []process, err error) {
 // readProcess returns a process without a parent if it has ended.
 func readProcess(pid int, marker string) (p process, inExec bool) {
 	p.pid = pid
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	stat, _ := bounded.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	afterName := stat[bytes.LastIndexByte(stat, ')')+1:]
 	var state string
 	_, _ = fmt.Sscan(string(afterName), &state, &p.parent)
-	environment, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // that of another user is closed
+	environment, err := bounded.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // that of another user is closed
 	p.marked = slices.Contains(strings.Split(string(environment), "\x00"), marker)
 	busy := state == "R" || state == "D"
 	return p, busy && err == nil && len(environment) == 0

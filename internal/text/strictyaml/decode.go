@@ -8,12 +8,14 @@ import (
 	"reflect"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // Bounds of a document.
 const (
 	// MaxSize is the size of the largest document, in bytes.
-	MaxSize = 16 << 20
+	MaxSize = int(bounded.Document)
 
 	maxDepth    = 64   // levels of lists and mappings
 	maxProblems = 1000 // that are reported
@@ -82,7 +84,7 @@ func Parse(data []byte) (*yaml.Node, error) {
 // parse returns the one document of data that is not empty, and its value without aliases and merge keys.
 func parse(data []byte) (document, root *yaml.Node, _ *Problem) {
 	if len(data) > MaxSize {
-		return nil, nil, &Problem{Err: errTooLarge}
+		return nil, nil, &Problem{Err: fmt.Errorf("is larger than %d MiB", MaxSize>>20)}
 	}
 	documents := yaml.NewDecoder(bytes.NewReader(data))
 	document, err := nextDocument(documents)

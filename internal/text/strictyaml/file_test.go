@@ -5,11 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 func TestReadFileHasALimit(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
-	for size, want := range map[int]error{MaxSize: nil, MaxSize + 1: errTooLarge} {
+	for size, want := range map[int]error{MaxSize: nil, MaxSize + 1: bounded.ErrTooLarge} {
 		if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
 			t.Fatal(err)
 		}

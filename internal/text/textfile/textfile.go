@@ -6,8 +6,9 @@ import (
 	"bytes"
 	"crypto/tls"
 	"encoding/binary"
-	"os"
 	"unicode/utf16"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // Clean returns text in UTF-8, with "\n" at the ends of lines, and without byte order marks.
@@ -38,13 +39,13 @@ func fromUTF16(text []byte, order binary.ByteOrder) []byte {
 // Value returns the [Clean] text without white space around it.
 func Value(text []byte) string { return string(bytes.TrimSpace(Clean(text))) }
 
-// Read is [os.ReadFile] with [Clean].
+// Read is [bounded.ReadFile] with [Clean].
 func Read(path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path)
 	return Clean(text), err
 }
 
-// KeyPair is [tls.LoadX509KeyPair] with [Clean].
+// KeyPair is [tls.LoadX509KeyPair] with [Read].
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	certificate, err := Read(certFile)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -29,9 +29,6 @@ type Cache struct {
 	Directory string // empty if nothing is saved
 	Log       *zap.Logger
 }
-
-// maxCacheBytes limits how much of a cache file is read.
-const maxCacheBytes = 32 << 10
 
 // The name prefixes of the cache files.
 const (
@@ -189,20 +186,11 @@ func (m Cache) read(name, origin string) []byte {
 	if m.Directory == "" {
 		return nil
 	}
-	text, err := readLimited(m.file(name, origin))
+	text, err := bounded.ReadFile(m.file(name, origin))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		m.Log.Warn("cannot read which API servers were discovered earlier; discovering them again", zap.Error(err))
 	}
 	return text
-}
-
-func readLimited(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxCacheBytes))
 }
 
 func (m Cache) write(name, origin string, text []byte) {

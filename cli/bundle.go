@@ -2,10 +2,9 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"os"
 
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // receiveBundle reads a whole bundle from a file or, for "-", from standard input. A pipe may never deliver
@@ -18,7 +17,7 @@ func receiveBundle(name string) (_ []byte, err error) {
 		}
 		defer f.Close()
 	}
-	text, err := io.ReadAll(io.LimitReader(f, setup.MaxBundle))
+	text, err := bounded.File.ReadAll(f, name)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the bundle: %w", err)
 	}

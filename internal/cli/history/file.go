@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -43,7 +43,7 @@ type file struct {
 // then a warning for the operator.
 func Read(dir string) (Record, error) {
 	path := filepath.Join(dir, File)
-	text, err := strictyaml.ReadFile(path) // limits the size
+	text, err := bounded.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Record{}, nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 // A bundle is stored data: every later release must open each version. It is one PEM block, whose
@@ -24,9 +25,6 @@ const (
 	bundleType    = "KUBERELAY HOST BUNDLE"
 	bundleVersion = 1
 )
-
-// MaxBundle is the most bytes of a bundle that are read.
-const MaxBundle = 64 << 20
 
 // bundle is everything that a new host needs.
 type bundle struct {
@@ -95,7 +93,7 @@ var errDamaged = errors.New("the bundle is incomplete or was altered: copy it ag
 
 // readBundle reads and checks a bundle. No error quotes its content.
 func readBundle(r io.Reader) (*bundle, error) {
-	text, err := io.ReadAll(io.LimitReader(r, MaxBundle))
+	text, err := bounded.File.ReadAll(r, "the bundle")
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the bundle: %w", err)
 	}

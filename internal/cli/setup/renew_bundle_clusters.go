@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"os"
 	"reflect"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -21,7 +21,7 @@ import (
 func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled map[string]bundleFile) error {
 	healthToken := healthTokenFile(c)
 	written := healthToken != "" || healthCredential(c) != nil
-	current, _ := os.ReadFile(c.Kubeconfig.Path) // a missing file is installed later
+	current, _ := bounded.ReadFile(c.Kubeconfig.Path) // a missing file is installed later
 	name := entryName(c)
 	ours := parseKubeconfigFor(current, name)
 	theirs := parseKubeconfigFor(bundled[c.Kubeconfig.Path].Content, name)
@@ -30,7 +30,7 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	}
 	server := theirs.Clusters[name]
 	_, tokenFile := clusterFiles(r.dir, name)
-	oldToken, _ := os.ReadFile(tokenFile) // there is none after init --own-credentials
+	oldToken, _ := bounded.ReadFile(tokenFile) // there is none after init --own-credentials
 	token := bundled[tokenFile].Content
 	if isFromSystemd(healthToken) {
 		r.warn("systemd provides %s, so it is not in the bundle: to renew it, run kuberelay renew --kubeconfig=FILE on this host", healthToken)

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
 // sharedFiles returns the paths of the files that a configuration reads, other than the host's own
@@ -153,7 +154,7 @@ func renewableFiles(dir string, cfg *config.Configuration) map[string][]string {
 // users' files, except exec plugins.
 func kubeconfigFiles(path string) (cas, others []string) {
 	others = []string{path}
-	k, err := clientcmd.LoadFromFile(path)
+	k, err := kubeconfigfile.Load(path)
 	if err != nil || clientcmd.ResolveLocalPaths(k) != nil {
 		return nil, others // reading it for the bundle, or loading the configuration, reports the problem
 	}

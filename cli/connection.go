@@ -177,12 +177,23 @@ func (c *connection) currentContext() (name string, current api.Context, err err
 		current.AuthInfo = cmp.Or(current.AuthInfo, entry.AuthInfo)
 	}
 	if current.Namespace == "" {
-		if current.Namespace, _, err = kubeconfig.Namespace(); clientcmd.IsEmptyConfig(err) {
-			current.Namespace = "default"
-			err = nil
-		}
+		current.Namespace, err = c.namespace(kubeconfig)
 	}
 	return name, current, err
+}
+
+// namespace returns the namespace of a kubeconfig that was loaded [withoutRequestFlags].
+func (c *connection) namespace(kubeconfig clientcmd.ClientConfig) (string, error) {
+	namespace, _, err := kubeconfig.Namespace()
+	if err != nil && !clientcmd.IsEmptyConfig(err) {
+		// The kubeconfig may be valid only with those flags, as a user with as-groups is with --as.
+		overrides := c.overrides
+		namespace, _, err = clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), &overrides).Namespace()
+	}
+	if clientcmd.IsEmptyConfig(err) {
+		return "default", nil
+	}
+	return namespace, err
 }
 
 // effective returns the overrides from the command line, for one load.

@@ -128,6 +128,28 @@ func TestRequestFlagsDoNotHideTheNamespace(t *testing.T) {
 	}
 }
 
+func TestRequestFlagsCompleteAKubeconfig(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	for name, tc := range map[string]struct{ cluster, user, flag string }{
+		"groups without a user": {"", "as-groups: [admins]", "--as=ann"},
+		"a UID without a user":  {"", "as-uid: a1", "--as=ann"},
+		"extras without a user": {"", "as-user-extra: {reason: [test]}", "--as=ann"},
+		"an invalid proxy":      {"proxy-url: ftp://egress.test", "", "--proxy-url=http://egress.test"},
+	} {
+		write(t, file, fmt.Sprintf(`clusters: [{name: a, cluster: {server: "https://prod.test", %s}}]
+users: [{name: a, user: {%s}}]
+contexts: [{name: a, context: {cluster: a, user: a, namespace: shop}}]
+current-context: a`, tc.cluster, tc.user))
+		_, current, err := connectionWith(t, "--kubeconfig="+file, tc.flag).currentContext()
+		if err != nil || current.Namespace != "shop" {
+			t.Errorf("%s: the namespace is %q: %v", name, current.Namespace, err)
+		}
+		if _, _, err := connectionWith(t, "--kubeconfig="+file).currentContext(); err == nil {
+			t.Errorf("%s: no error without the flag", name)
+		}
+	}
+}
+
 func TestFlagsKeepAPodsServiceAccount(t *testing.T) {
 	runInPod(t)
 	for flags, applied := range map[string]func(*rest.Config) bool{

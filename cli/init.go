@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,12 +18,14 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/accounts"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 const initLong = `Set up "kuberelay serve" so that users reach the cluster under their own
@@ -191,7 +191,9 @@ func isReservedUser(name string) bool {
 	if name == "root" || strings.HasPrefix(name, "system:") {
 		return true
 	}
-	u, err := user.Lookup(name) // a client cannot match root's and nobody's IDs by a name
+	ctx, cancel := context.WithTimeout(context.Background(), accounts.Wait)
+	defer cancel()
+	u, err := accounts.UserNamed(ctx, name) // a client cannot match root's and nobody's IDs by a name
 	return err == nil && (u.Uid == "0" || u.Uid == "65534")
 }
 
@@ -222,15 +224,12 @@ func packagedLayout() setup.Layout {
 
 // serviceUser returns the user that the package runs kuberelay as; nil if there is none.
 func serviceUser() *setup.Owner {
-	ctx, cancel := context.WithTimeout(context.Background(), accounts.Wait)
-	defer cancel()
-	u, err := accounts.UserNamed(ctx, "kuberelay")
+	// Named waits for a slow directory service. If the user were missed, root would own the service's secrets.
+	u, err := daemonuser.Named(context.Background(), fileperm.ServiceUser)
 	if err != nil {
 		return nil
 	}
-	uid, _ := strconv.Atoi(u.Uid)
-	gid, _ := strconv.Atoi(u.Gid)
-	return &setup.Owner{UID: uid, GID: gid}
+	return &setup.Owner{UID: u.UID, GID: u.GID}
 }
 
 func (f *initFlags) run(cmd *cobra.Command, s streams) error {

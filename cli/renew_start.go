@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -31,11 +34,16 @@ func useConfiguration(ctx context.Context, s streams, file string) error {
 		printWarnings(s, []string{"kuberelay is stopped, and only its service can tell whether it can read its secrets: start it"})
 		return nil
 	}
-	if err = checkStart(file); err == nil {
+	unseen, err := checkStartExceptPath(file)
+	if err == nil {
 		err = checkMachine(file)
 	}
 	if err != nil {
 		return fmt.Errorf("the files are written, but kuberelay is stopped on this host, and cannot start with them: %w", err)
+	}
+	if len(unseen) > 0 {
+		printWarnings(s, []string{"kuberelay is stopped, and this command's PATH lacks " + message.List(unseen) +
+			": before you start kuberelay, make sure that the PATH of its service has each plugin"})
 	}
 	return nil
 }
@@ -43,13 +51,29 @@ func useConfiguration(ctx context.Context, s streams, file string) error {
 // checkStart checks a configuration's files as a start does, and as the daemon's user. A reload accepts some
 // damaged files.
 func checkStart(file string) error {
-	return daemonuser.Of(file).Do(func() error {
+	_, err := checkStartExceptPath(file)
+	return err
+}
+
+// checkStartExceptPath implements [checkStart], and returns the plugins that are not in this command's PATH. They are
+// no error, because the PATH of the service differs from that of an SSH login or of sudo.
+func checkStartExceptPath(file string) (unseen []string, err error) {
+	err = daemonuser.Of(file).Do(func() error {
 		cfg, err := config.LoadLenient(file)
 		if err != nil {
 			return err
 		}
+		for name, problem := range cfg.UnusableCredentials {
+			lookup, ok := errors.AsType[*exec.Error](problem)
+			if ok && filepath.Base(lookup.Name) == lookup.Name {
+				unseen = append(unseen, lookup.Name)
+				delete(cfg.UnusableCredentials, name)
+			}
+		}
 		return credscope.CheckStart(cfg)
 	})
+	slices.Sort(unseen)
+	return slices.Compact(unseen), err
 }
 
 // checkMachine returns the problems that kuberelay check finds with this host, such as a missing directory. It leaves

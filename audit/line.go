@@ -1,13 +1,14 @@
 package audit
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
 // Bounds, in bytes of JSON, of texts that clients control. Together they keep a
@@ -303,9 +304,5 @@ func appendRune(b []byte, r rune, size int) []byte {
 	if unicode.IsPrint(r) && size > 1 {
 		return utf8.AppendRune(b, r)
 	}
-	if r > 0xffff {
-		r -= 0x10000
-		return fmt.Appendf(b, `\u%04x\u%04x`, 0xd800+r>>10, 0xdc00+r&0x3ff)
-	}
-	return fmt.Appendf(b, `\u%04x`, r)
+	return terminal.AppendEscape(b, r)
 }

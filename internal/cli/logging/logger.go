@@ -7,6 +7,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"golang.org/x/term"
+
+	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
 // Formats of a log. See [New].
@@ -36,12 +38,24 @@ func New(f *os.File, level, format string) (*zap.Logger, zap.AtomicLevel, error)
 	out := newOutput(f)
 	switch format {
 	case Console:
-		return newLogger(reporting{bounded{newConsole(out, atomic)}, out}), atomic, nil
+		return newLogger(reporting{bounded{newConsole(escaping{out}, atomic)}, out}), atomic, nil
 	case JSON:
-		core := zapcore.NewCore(zapcore.NewJSONEncoder(jsonEncoding()), out, atomic)
+		core := zapcore.NewCore(zapcore.NewJSONEncoder(jsonEncoding()), escaping{out}, atomic)
 		return newLogger(reporting{bounded{core}, out}), atomic, nil
 	}
 	return nil, zap.AtomicLevel{}, fmt.Errorf("log format %q: want %s, %s or %s", format, Auto, Console, JSON)
+}
+
+// escaping writes lines without the characters that a terminal obeys or hides. Clients choose much of what is logged,
+// and a log in any format may be read in a terminal.
+type escaping struct{ zapcore.WriteSyncer }
+
+// Write writes one line.
+func (e escaping) Write(line []byte) (int, error) {
+	if _, err := e.WriteSyncer.Write(terminal.EscapeLine(line)); err != nil {
+		return 0, err
+	}
+	return len(line), nil
 }
 
 func jsonEncoding() zapcore.EncoderConfig {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -72,6 +73,28 @@ func TestConsoleLine(t *testing.T) {
 				t.Errorf("time %q, want hh:mm:ss.mmm", stamp)
 			}
 		})
+	}
+}
+
+func TestNoFormatPassesTerminalControls(t *testing.T) {
+	for _, format := range []string{Console, JSON} {
+		for _, control := range []string{"\x1b", "\x7f", "\u009b", "\x9b", "\u202e", "\u2028", "\U000e0041"} {
+			text := "é" + control + "2J"
+			lines := logged(t, "info", format, func(l *zap.Logger) {
+				l.With(zap.String("context", text)).Info(text, zap.String("value", text), zap.Strings("list", []string{text}),
+					zap.Error(errors.New(text)), zap.Any("object", map[string]any{text: text}))
+			})
+			if len(lines) != 1 || strings.Contains(lines[0], control) || strings.Count(lines[0], "é") != 7 {
+				t.Fatalf("%s, %+q: lines %+q", format, control, lines)
+			}
+			if format != JSON || !utf8.ValidString(control) {
+				continue
+			}
+			var entry struct{ Value string }
+			if err := json.Unmarshal([]byte(lines[0]), &entry); err != nil || entry.Value != text {
+				t.Errorf("%+q has become %+q: %v", text, entry.Value, err)
+			}
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package terminal
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -16,13 +17,30 @@ func EscapeJSON(to, document []byte) []byte {
 	for _, r := range string(document) {
 		if r < del || unicode.IsGraphic(r) {
 			to = utf8.AppendRune(to, r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			to = fmt.Appendf(to, `\u%04x`, unit)
+		} else {
+			to = AppendEscape(to, r)
 		}
 	}
 	return to
+}
+
+// AppendEscape appends a character as JSON's \uXXXX, or as a surrogate pair of those.
+func AppendEscape(to []byte, r rune) []byte {
+	for _, unit := range utf16.AppendRune(nil, r) {
+		to = fmt.Appendf(to, `\u%04x`, unit)
+	}
+	return to
+}
+
+// EscapeLine returns a line of a log with the escapes of [EscapeJSON]. The line's encoder must have escaped the C0
+// controls. Invalid UTF-8 becomes U+FFFD. A line in plain ASCII is not copied.
+func EscapeLine(line []byte) []byte {
+	for i, c := range line {
+		if c >= del {
+			return EscapeJSON(slices.Clone(line[:i]), line[i:])
+		}
+	}
+	return line
 }
 
 // Quote returns a command's arguments as one line. An argument is quoted as in Go if it is empty, or

@@ -239,8 +239,8 @@ func (f *rbacFlags) render(
 		if note := direct[role.Credential]; note != "" {
 			notes = append(notes, "note: "+note)
 		}
-		if role.Warning != "" { // YAML comments go unread when the output is piped to kubectl
-			notes = append(notes, "warning: "+role.Warning)
+		for _, warning := range role.Warnings() { // YAML comments go unread when the output is piped to kubectl
+			notes = append(notes, "warning: "+warning)
 		}
 	}
 	return bytes.Join(documents, []byte("---\n")), notes, nil

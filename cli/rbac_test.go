@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -31,6 +32,32 @@ listeners:
 - {name: local, address: "127.0.0.1:0", mode: shared, cluster: prod, identify: [uid]}
 `)
 	return path
+}
+
+func TestRBACNamesWildcardsWhoseSubresourcesItDoesNotKnow(t *testing.T) {
+	const kubevirt = `apiGroups: [subresources.kubevirt.io], resources: ["virtualmachines/*"]`
+	for _, c := range []struct {
+		rule, mode string
+		named      bool
+	}{
+		{kubevirt, "constrained", true},
+		{`apiGroups: ["*"], resources: ["virtualmachines/*"]`, "constrained", true},
+		{kubevirt, "legacy", false}, // that role has no rules from policies
+		{`apiGroups: [subresources.kubevirt.io], resources: ["virtualmachines/*", "*"]`, "constrained", false},
+		{`apiGroups: [subresources.kubevirt.io], resources: [virtualmachines/start]`, "constrained", false},
+		{`apiGroups: ["", apps], resources: ["pods/*", "deployments/*"]`, "constrained", false},
+	} {
+		file := granted(t, "/kubeconfig")
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(t, file, strings.Replace(string(text), `apiGroups: [""], resources: [pods]`, c.rule, 1))
+		r := run(t, "kuberelay", "rbac", "--config="+file, "--credential=broker", "--subject=User:relay", "--impersonation="+c.mode)
+		if r.code != 0 || strings.Contains(r.stderr, "virtualmachines/* (policy read)") != c.named || !c.named && r.stderr != "" {
+			t.Errorf("%s, %s: exit code %d, standard error %q", c.rule, c.mode, r.code, r.stderr)
+		}
+	}
 }
 
 func TestRBACAsksTheCluster(t *testing.T) {

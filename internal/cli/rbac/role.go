@@ -19,6 +19,8 @@ type Role struct {
 	// Warning says that the role makes an administrator of anyone who has the credential, and how
 	// to prevent that; "" if it does not.
 	Warning string
+	// Incomplete says which part of the policies the role may not cover, and what to do; "" if there is none.
+	Incomplete string
 
 	name  string
 	about []string // the paragraphs of the manifest's comment
@@ -62,6 +64,11 @@ func Roles(cfg *config.Configuration, cluster string, constrained bool) (all []R
 	return all
 }
 
+// Warnings returns what a person must know before applying the role.
+func (r Role) Warnings() []string {
+	return slices.DeleteFunc([]string{r.Warning, r.Incomplete}, func(text string) bool { return text == "" })
+}
+
 // addNeeds adds the rules, comments and warning for a credential's grants.
 func (r *Role) addNeeds(cfg *config.Configuration, n Needs, constrained bool) {
 	for _, u := range n.uses {
@@ -70,7 +77,7 @@ func (r *Role) addNeeds(cfg *config.Configuration, n Needs, constrained bool) {
 	if n.listsNamespaces {
 		r.rules.allow(policy.NamespaceListRule(), "")
 	}
-	var patterns []string
+	var patterns, wildcards []string
 	excepts := false
 	for _, u := range n.uses {
 		prefix := "impersonate-on:" + u.mode + ":"
@@ -87,6 +94,7 @@ func (r *Role) addNeeds(cfg *config.Configuration, n Needs, constrained bool) {
 				for _, rule := range cfg.Policies[i].Rules {
 					r.rules.allow(rule, prefix)
 					r.rules.allowLookups(rule, prefix)
+					wildcards = union(wildcards, unknownWildcards(u.policy, rule))
 					excepts = excepts || len(rule.Except) > 0
 					notPattern := func(namespace string) bool { return namespace == wildcard || !isPattern(namespace) }
 					patterns = union(patterns, slices.DeleteFunc(slices.Clone(rule.Namespaces), notPattern))
@@ -97,6 +105,10 @@ func (r *Role) addNeeds(cfg *config.Configuration, n Needs, constrained bool) {
 	if len(patterns) > 0 {
 		r.about = append(r.about,
 			wrapped("RBAC has no patterns: the rules for "+message.List(patterns)+" are in the ClusterRole, and so apply to the whole cluster."))
+	}
+	if len(wildcards) > 0 {
+		r.Incomplete = aboutWildcards(n.Credential, wildcards)
+		r.about = append(r.about, wrapped("WARNING: "+r.Incomplete))
 	}
 	if excepts {
 		r.about = append(r.about, "RBAC has no exceptions: a rule with * also covers what a policy excepts from it.")

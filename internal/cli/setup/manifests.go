@@ -35,9 +35,7 @@ func (r *Result) manifests(ctx context.Context, c *cluster, cfg *config.Configur
 			return nil, err
 		}
 		documents = append(documents, document)
-		if role.Warning != "" {
-			r.Warnings = append(r.Warnings, role.Warning)
-		}
+		r.Warnings = append(r.Warnings, role.Warnings()...)
 	}
 	if c.ClusterRole != "" {
 		if err := c.checkRoleExists(ctx); err != nil {

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // Endpoint says how to connect to the cluster: it is an immutable snapshot of the
@@ -96,6 +98,7 @@ func clientTLS(c *rest.Config, certificate *tls.Certificate) (*tls.Config, error
 	}
 	t, err := rest.TLSConfigFor(&rest.Config{Host: c.Host, TLSClientConfig: verify})
 	if err != nil {
+		err = cmp.Or(textfile.CheckPEM("the certificate authority", c.CAData), err)
 		return nil, fmt.Errorf("TLS options of the kubeconfig: %w", err)
 	}
 	if t == nil {

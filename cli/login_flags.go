@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
@@ -177,7 +178,8 @@ func (o *loginFlags) settings() (*login.Login, error) {
 	if len(o.authority) > 0 {
 		l.Roots = x509.NewCertPool()
 		if !l.Roots.AppendCertsFromPEM(o.authority) {
-			return nil, errors.New("--certificate-authority-data: no certificate in PEM")
+			return nil, cmp.Or(textfile.CheckPEM("--certificate-authority-data", o.authority),
+				errors.New("--certificate-authority-data: no certificate in PEM"))
 		}
 	}
 	return l, nil

@@ -241,7 +241,8 @@ func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	case err != nil:
 		p.add(field+".clientCAFile", fileperm.DeniedPublic(t.ClientCAFile, err))
 	case !x509.NewCertPool().AppendCertsFromPEM(pem):
-		p.add(field+".clientCAFile", fmt.Errorf("%s does not contain a PEM certificate", t.ClientCAFile))
+		p.add(field+".clientCAFile", cmp.Or(textfile.CheckPEM(t.ClientCAFile, pem),
+			fmt.Errorf("%s does not contain a PEM certificate", t.ClientCAFile)))
 	case filepath.IsAbs(t.ClientCRLFile):
 		_, err := crl.Read(t.ClientCRLFile, pemcert.Parse(pem))
 		p.add(field+".clientCRLFile", fileperm.DeniedPublic(t.ClientCRLFile, err))

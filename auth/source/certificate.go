@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -84,6 +85,7 @@ func ReadPEM(what string, data []byte, file string) ([]byte, error) {
 func keyPair(certPEM, keyPEM []byte) (*tls.Certificate, error) {
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
+		err = cmp.Or(textfile.CheckPEM("the certificate", certPEM), textfile.CheckPEM("the key", keyPEM), err)
 		return nil, fmt.Errorf("%w: %s", ErrKeyPair, err.Error())
 	}
 	return &pair, nil

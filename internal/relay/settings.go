@@ -51,6 +51,9 @@ func Load(c gossip.Config) (*Settings, error) {
 		return nil, &message.FieldError{Field: "caFile", Err: err}
 	}
 	if !s.roots.AppendCertsFromPEM(pem) {
+		if err := textfile.CheckPEM(c.Relay.CAFile, pem); err != nil {
+			return nil, &message.FieldError{Field: "caFile", Err: err}
+		}
 		return nil, message.FieldErrorf("caFile", "%s does not contain a PEM certificate: want the CA of all hosts' relay certificates",
 			c.Relay.CAFile)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"net/url"
 	"time"
@@ -210,7 +211,8 @@ func (d *doctor) clientCAs(f *findings, path string) {
 	}
 	all := pemcert.Parse(text)
 	if len(all) == 0 {
-		f.fail("client-ca", "configure a PEM file with certificates", "%s contains no certificate", path)
+		f.fail("client-ca", "configure a PEM file with certificates", "%v",
+			cmp.Or(textfile.CheckPEM(path, text), fmt.Errorf("%s contains no certificate", path)))
 		return
 	}
 	for _, c := range all {

@@ -241,7 +241,9 @@ func (c *Credential) check() error {
 	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return errors.New("the token has spaces or characters that are not ASCII: copy it again")
 	case badPair != nil && (c.certificate != "" || !c.key.IsEmpty()):
-		return errors.New("the client certificate and key are not a matching pair in PEM: use the output of " + flatten)
+		return cmp.Or(textfile.CheckPEM("the client certificate", []byte(c.certificate)),
+			textfile.CheckPEM("the client key", []byte(c.key.Reveal())),
+			errors.New("the client certificate and key are not a matching pair in PEM: use the output of "+flatten))
 	case !expires.IsZero() && expires.Before(time.Now()):
 		return fmt.Errorf("the credential expired at %s: get a new one", expires.UTC().Format(time.RFC3339))
 	}

@@ -2,6 +2,7 @@ package tracing
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/tls"
@@ -76,7 +77,8 @@ func (s *settings) tls() (*tls.Config, error) {
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("the collector's certificate authority: %s contains no PEM certificate", s.ca)
+			return nil, cmp.Or(textfile.CheckPEM("the collector's certificate authority: "+s.ca, pem),
+				fmt.Errorf("the collector's certificate authority: %s contains no PEM certificate", s.ca))
 		}
 	}
 	if s.cert != "" {

@@ -10,10 +10,12 @@ package authority
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -98,9 +100,12 @@ func Load(dir string) (*Authority, error) {
 	if LacksKey(dir) {
 		return nil, fmt.Errorf("%w: there is no %s", ErrNoKey, keyFile)
 	}
-	pair, err := textfile.KeyPair(certFile, keyFile)
+	pair, err := readKeyPair(certFile, keyFile)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, fmt.Errorf("cannot read the installation's CA: %w: run this as root", err)
+	}
+	if errors.Is(err, textfile.ErrPEMWhiteSpace) {
+		return nil, err
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s are not a CA certificate and its key: %w; if you have copied the key here, copy the current one; "+
@@ -111,6 +116,23 @@ func Load(dir string) (*Authority, error) {
 		return nil, err
 	}
 	return &Authority{pair.Leaf, pair.PrivateKey}, nil
+}
+
+// readKeyPair accepts any white space in the key, whose only copy may come from a password manager.
+func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	certificate, err := textfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := textfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	pair, err := tls.X509KeyPair(certificate, textfile.RestorePEM(key))
+	if err != nil {
+		return pair, cmp.Or(textfile.CheckPEM(certFile, certificate), err)
+	}
+	return pair, nil
 }
 
 // Pair returns the content of the CA's own files.
@@ -253,7 +275,7 @@ func ReadChain(path string) ([]*x509.Certificate, error) {
 		chain = append(chain, c)
 	}
 	if len(chain) == 0 {
-		return nil, errors.New("no certificate in PEM")
+		return nil, cmp.Or(textfile.CheckPEM("the file", text), errors.New("no certificate in PEM"))
 	}
 	return chain, nil
 }

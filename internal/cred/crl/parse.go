@@ -2,6 +2,7 @@ package crl
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -80,7 +81,7 @@ func split(file []byte) (all [][]byte, err error) {
 	for bytes.Contains(text, begin) {
 		var block *pem.Block
 		if block, text = pem.Decode(text); block == nil {
-			return nil, errors.New("a PEM block is damaged or incomplete")
+			return nil, cmp.Or(textfile.CheckPEM("the file", text), errors.New("a PEM block is damaged or incomplete"))
 		}
 		if block.Type != "X509 CRL" {
 			return nil, fmt.Errorf("the file has a PEM block of type %.40q; that of a revocation list is \"X509 CRL\"", block.Type)

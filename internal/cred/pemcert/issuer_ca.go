@@ -1,6 +1,7 @@
 package pemcert
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -24,7 +25,8 @@ func ReadIssuerCA(file string) (*x509.CertPool, []byte, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, nil, errors.New(file + " has no certificate in PEM: want those with which the issuer's certificate is verified")
+		return nil, nil, cmp.Or(textfile.CheckPEM(file, pem),
+			errors.New(file+" has no certificate in PEM: want those with which the issuer's certificate is verified"))
 	}
 	return pool, pem, nil
 }

@@ -3,6 +3,7 @@ package pemcert
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -48,7 +49,7 @@ func ExtractFile(path string) ([]byte, error) {
 	}
 	certificates := Extract(text)
 	if !x509.NewCertPool().AppendCertsFromPEM(certificates) {
-		return nil, fmt.Errorf("%s does not contain a PEM certificate", path)
+		return nil, cmp.Or(textfile.CheckPEM(path, textfile.Clean(text)), fmt.Errorf("%s does not contain a PEM certificate", path))
 	}
 	return certificates, nil
 }

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -115,7 +116,8 @@ func (c *Certificates) read() (*tlsState, error) {
 	}
 	s.config.ClientCAs = x509.NewCertPool()
 	if !s.config.ClientCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("client CA file %s: contains no PEM certificate", c.files.ClientCAFile)
+		return nil, cmp.Or(textfile.CheckPEM("client CA file "+c.files.ClientCAFile, pem),
+			fmt.Errorf("client CA file %s: contains no PEM certificate", c.files.ClientCAFile))
 	}
 	s.config.ClientAuth = tls.RequestClientCert // see [tlsState.verify]
 	s.caDigest = sha256.Sum256(pem)

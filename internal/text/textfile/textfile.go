@@ -4,6 +4,7 @@ package textfile
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"encoding/binary"
 	"unicode/utf16"
@@ -55,5 +56,9 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.X509KeyPair(certificate, key)
+	pair, err := tls.X509KeyPair(certificate, key)
+	if err != nil {
+		return pair, cmp.Or(CheckPEM(certFile, certificate), CheckPEM(keyFile, key), err)
+	}
+	return pair, nil
 }

@@ -13,8 +13,20 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// DefaultSSH is the default of [SSH.Command]. With a terminal, the remote command would never see the end of its input.
-const DefaultSSH = "ssh -T -o ConnectTimeout=15 -o ServerAliveInterval=15"
+// DefaultSSH is the default of [SSH.Command]. Like scp, it overrides what ssh_config may set for interactive logins:
+//
+//   - With a terminal, the remote command would never see the end of its input.
+//   - With a RemoteCommand, ssh refuses to run another.
+//   - A forwarded port may be in use by the operator's own login, which is fatal with ExitOnForwardFailure.
+//   - A LocalCommand shares ssh's input, which has the secrets, and its output.
+//
+// Unlike scp, it leaves ForwardAgent alone, because sudo on the other host may authenticate with the agent.
+const DefaultSSH = "ssh -T -o ConnectTimeout=15 -o ServerAliveInterval=15 " +
+	"-o RemoteCommand=none -o ClearAllForwardings=yes -o PermitLocalCommand=no"
+
+// remoteCommandConflict is OpenSSH's error if ssh_config has a RemoteCommand. An operator's own command gets no further
+// options, because it need not be OpenSSH, and may end in arguments of its own.
+const remoteCommandConflict = "Cannot execute command-line and remote command"
 
 const (
 	// sshTimeout bounds one remote command. It leaves a person time for ssh's prompts.
@@ -102,6 +114,8 @@ func (s SSH) Run(ctx context.Context, host string, c Command) (Output, error) {
 		return output, nil
 	case ctx.Err() != nil:
 		return output, context.Cause(ctx)
+	case exited && exit.ExitCode() == sshFailure && output.contains(remoteCommandConflict):
+		return output, errors.New("the SSH configuration sets RemoteCommand for this host: add -o RemoteCommand=none to --ssh")
 	case exited && exit.ExitCode() == sshFailure:
 		return output, errors.New("ssh cannot connect or log in")
 	}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -30,7 +32,12 @@ func TestSSH(t *testing.T) {
 		"an expected error is hidden":     {`echo "error: old news" >&2; echo new >&2`, false, "  new\n", ""},
 		"a terminal ends the command":     {`read line; printf "%s\r\n" $line; exec sleep 600`, false, "", errTerminal.Error()},
 		"ssh fails":                       {`exit 255`, false, "", "ssh cannot connect or log in"},
-		"the remote command fails":        {`echo no >&2; exit 1`, false, "  no\n", "exit status 1"},
+		"ssh has a RemoteCommand": {
+			`echo "Cannot execute command-line and remote command." >&2; exit 255`, false,
+			"  Cannot execute command-line and remote command.\n",
+			"the SSH configuration sets RemoteCommand for this host: add -o RemoteCommand=none to --ssh",
+		},
+		"the remote command fails": {`echo no >&2; exit 1`, false, "  no\n", "exit status 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var stderr strings.Builder
@@ -59,6 +66,20 @@ type writerFunc func([]byte)
 func (f writerFunc) Write(p []byte) (int, error) {
 	f(p)
 	return len(p), nil
+}
+
+func TestTheDefaultOverridesSettingsForInteractiveLogins(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte("#!/bin/sh\necho \"$*\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	output, err := SSH{Command: DefaultSSH, Stderr: io.Discard}.Run(t.Context(), "b", Command{Line: "run"})
+	for _, option := range []string{"-T ", "-o RemoteCommand=none ", "-o ClearAllForwardings=yes ", "-o PermitLocalCommand=no "} {
+		if err != nil || !output.contains(option) {
+			t.Errorf("the arguments %q lack %q: %v", output.Stdout, option, err)
+		}
+	}
 }
 
 func TestAnInterruptionEndsSSH(t *testing.T) {

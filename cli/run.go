@@ -30,7 +30,8 @@ The command gets a temporary KUBECONFIG with your context's name and namespace,
 and a token that works only with this process. It cannot use your other
 contexts. KUBERELAY_RUN contains the context and restrictions, for use in a
 shell prompt. If a restricted command writes another server or credential to
-that kubeconfig, kuberelay kills it and exits with 1.
+that kubeconfig, kuberelay kills it and exits with 1. Servers and credentials
+that any command saves there are kept in a private file in ~/.kube.
 
 To restrict an AI agent, put "kuberelay run" before the MCP server's command in
 the agent's configuration. Running the agent itself this way does not restrict
@@ -166,6 +167,9 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 		return exit, err
 	}
 	defer func() {
+		if unsaved := keepSaved(s, files); unsaved != nil {
+			err = errors.Join(err, unsaved)
+		}
 		// Windows cannot delete a file that a background process has open. Only warn, to keep the
 		// command's exit code.
 		if err := files.Remove(); err != nil {

@@ -86,6 +86,19 @@ func runRestricted(command *exec.Cmd, signals <-chan os.Signal, files *runfiles.
 	})
 }
 
+// keepSaved keeps what the command has saved in its kubeconfig, and says where.
+func keepSaved(s streams, files *runfiles.Directory) error {
+	all, err := files.KeepSaved()
+	for _, kept := range all {
+		fmt.Fprintf(s.err, "warning: the command has saved a server or credential in its temporary kubeconfig, and not in yours; "+
+			"it is kept in %s: use that file with --kubeconfig, or delete it\n", kept.Path)
+		if kept.NotAtHome != nil {
+			fmt.Fprintf(s.err, "warning: a reboot may delete that file, so move it; it could not be written to ~/.kube: %v\n", kept.NotAtHome)
+		}
+	}
+	return err
+}
+
 // describePermissions says what the command may do. An enclosing kuberelay run may restrict it further.
 func (o *runOptions) describePermissions() string {
 	own := strings.Join(o.limits, " ")

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,8 +38,28 @@ func TestRunStopsARestrictedCommandThatRewritesItsKubeconfig(t *testing.T) {
 func TestRunLetsOtherChangesOfTheKubeconfigPass(t *testing.T) {
 	t.Parallel()
 	s := fakeapi.New(t, fakeapi.Options{})
-	startRun(t, s, rewriteKubeconfig+`exit 7`).end(7)
+	startRun(t, s, `sed -i 's|current-context: .*|current-context: staging|' "$KUBECONFIG"; exit 7`).end(7)
 	startRun(t, s, `sed -i 's|namespace: a|namespace: b|' "$KUBECONFIG"; exit 7`, "--read-only", "-n", "a").end(7)
+}
+
+func TestRunKeepsWhatItsCommandHasSaved(t *testing.T) {
+	t.Parallel()
+	s := fakeapi.New(t, fakeapi.Options{})
+	const save = `sed -i 's|^users:|&\n- {name: fresh, user: {token: only-copy}}|' "$KUBECONFIG"; exit 7`
+	for flag, want := range map[string]int{"--namespace=a": 7, "--read-only": 1} {
+		r := startRun(t, s, `echo "$HOME"; `+save, flag)
+		home := r.line()
+		r.stdin.Close()
+		code := exitCodeOf(t, r.cmd.Wait())
+		kept, _ := filepath.Glob(filepath.Join(home, ".kube", "*"))
+		if code != want || len(kept) != 1 || !strings.Contains(r.stderr.String(), kept[0]) {
+			t.Fatalf("%s: exit code %d, files %q, standard error %q", flag, code, kept, &r.stderr)
+		}
+		if content, err := os.ReadFile(kept[0]); !strings.Contains(string(content), "only-copy") {
+			t.Errorf("%s: %v:\n%s", flag, err, content)
+		}
+		wantEmpty(t, r.tmp)
+	}
 }
 
 func TestRunRestoresTheTerminalOfAKilledShell(t *testing.T) {

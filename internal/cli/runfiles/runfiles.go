@@ -1,8 +1,8 @@
 // Package runfiles keeps the files of one kuberelay run in a private temporary directory: the
 // listener's certificate, the command's kubeconfig, and kubectl's cache. None of them contains a
 // credential for the cluster. The package also points the command at these files, through its environment
-// and a shell start-up file, refuses requests for the user's other contexts, and notices if the command rewrites its
-// kubeconfig.
+// and a shell start-up file, refuses requests for the user's other contexts, notices if the command rewrites its
+// kubeconfig, and keeps what the command has saved there.
 package runfiles
 
 import (
@@ -38,6 +38,8 @@ type Directory struct {
 
 	context, token string       // of the kubeconfig, once that is written
 	written        []byte       // the kubeconfig's original content
+	replaced       []byte       // the content that [Directory.restoreKubeconfig] has overwritten
+	unsaved        bool         // [Directory.KeepSaved] has failed
 	servers        []string     // the URLs of its clusters
 	refuser        *http.Server // refuses requests for the other contexts; nil if there are none
 	refusing       sync.WaitGroup
@@ -71,13 +73,17 @@ func Create() (*Directory, error) {
 	return d, nil
 }
 
-// Remove deletes the directory with all that is in it, and stops the server of the other contexts.
+// Remove stops the server of the other contexts, and deletes the directory with all that is in it, unless
+// [Directory.KeepSaved] has failed.
 func (d *Directory) Remove() error {
 	if d.refuser != nil {
 		_ = d.refuser.Close() // nobody waits for its responses
 		d.refusing.Wait()
 	}
 	d.release()
+	if d.unsaved {
+		return nil
+	}
 	return os.RemoveAll(d.path)
 }
 
@@ -95,6 +101,9 @@ type Access struct {
 
 // Unnamed stands in for the name of a context, cluster or user that has none.
 const Unnamed = "default"
+
+// refusedPrefix begins the name of the cluster of each of the user's other contexts.
+const refusedPrefix = "refused-by-kuberelay-run/"
 
 // WriteKubeconfig writes the command's kubeconfig. If the user has other contexts, it starts a
 // server that refuses their requests.
@@ -119,7 +128,7 @@ func (d *Directory) WriteKubeconfig(a Access) error {
 			return fmt.Errorf("cannot listen for the other contexts: %w", err)
 		}
 		for i, other := range others {
-			refused := "refused-by-kuberelay-run/" + other
+			refused := refusedPrefix + other
 			k.Contexts[other] = &api.Context{Cluster: refused, AuthInfo: user}
 			k.Clusters[refused] = &api.Cluster{
 				Server: "https://" + address + contextPath + strconv.Itoa(i), CertificateAuthorityData: d.authority,

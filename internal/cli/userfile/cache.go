@@ -21,7 +21,20 @@ func cacheDirectory(uid int) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%w: set one of them", err)
 	}
-	dir := filepath.Join(base, "kuberelay")
+	return ownDirectory(uid, filepath.Join(base, "kuberelay"), filepath.Join(".cache", "kuberelay"))
+}
+
+// KubeDirectory returns ~/.kube, which need not exist. Under sudo, it is root's own: see [CacheDirectory].
+func KubeDirectory() (string, error) {
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", err
+	}
+	return ownDirectory(os.Geteuid(), filepath.Join(home, ".kube"), ".kube")
+}
+
+// ownDirectory returns dir. If root has got that directory from the caller of sudo, it returns inHome below root's home.
+func ownDirectory(uid int, dir, inHome string) (string, error) {
 	if uid != 0 || !belongsToSudoCaller(dir) {
 		return dir, nil
 	}
@@ -29,7 +42,7 @@ func cacheDirectory(uid int) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s is not root's, whose home is unknown (%w): run the command without sudo", dir, err)
 	}
-	return filepath.Join(root.HomeDir, ".cache", "kuberelay"), nil
+	return filepath.Join(root.HomeDir, inHome), nil
 }
 
 // belongsToSudoCaller reports whether an ordinary user who ran sudo owns a directory or, if that is missing,

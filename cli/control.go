@@ -69,7 +69,7 @@ func (c *control) client(cmd *cobra.Command) (*admin.Client, error) {
 // flags returns the flags by which a suggested command reaches the same process, each with a space before it.
 func (c *control) flags(cmd *cobra.Command) (text string) {
 	if c.config != "" {
-		text = configFlag(message.ShellWord(c.config))
+		text = configFlag(c.config)
 	}
 	if cmd.Flags().Changed("control-socket") {
 		text += " --control-socket=" + message.ShellWord(c.socket)

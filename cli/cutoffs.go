@@ -11,7 +11,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // cutoffs each refuse a user's earlier certificates: see [revocable.Cutoff].
@@ -69,5 +68,5 @@ func (all cutoffs) checkClock(holder revocable.Holder, now time.Time, file strin
 	return fmt.Errorf("no certificate was issued, because it would not work before %s: the user's certificates were revoked up to that time, "+
 		"and this host's clock says %s. If the clock is wrong, correct it. If it was ahead at the revocation, "+
 		"run the following, and then kuberelay users reissue:\n  kuberelay revoke %s --lift%s",
-		all.latest(holder).Format(time.RFC3339), now.UTC().Format(time.RFC3339), strings.Join(names, " "), configFlag(message.ShellWord(file)))
+		all.latest(holder).Format(time.RFC3339), now.UTC().Format(time.RFC3339), strings.Join(names, " "), configFlag(file))
 }

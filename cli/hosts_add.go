@@ -13,7 +13,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
-	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func newHostsAdd(s streams) *cobra.Command {
@@ -64,7 +63,7 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 				})
 			}
 			if r.OthersLackIt {
-				text += "Once it has joined, run kuberelay hosts update" + configFlag(message.ShellWord(o.Config)) +
+				text += "Once it has joined, run kuberelay hosts update" + configFlag(o.Config) +
 					", so that the other hosts list it in case they take over.\n"
 			}
 			writeOutcome(s, r.Warnings, text+aboutProxies(r.Proxies))

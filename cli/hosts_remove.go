@@ -111,7 +111,7 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	if leaving {
 		fmt.Fprintf(s.err, "warning: this is the host with the CA key, without which no host can issue kubeconfigs or update the others. "+
 			"Before you stop it, run kuberelay hosts update%s here, and move %s to another host: see docs/changes.md#take-over\n",
-			configFlag(message.ShellWord(configPath)), filepath.Join(filepath.Dir(configPath), authority.KeyFile))
+			configFlag(configPath), filepath.Join(filepath.Dir(configPath), authority.KeyFile))
 	}
 	status, err := client.Status(ctx)
 	if err != nil {
@@ -119,7 +119,7 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	}
 	repeat := ""
 	if !final && status.Config != nil && status.Config.HostFile != "" {
-		repeat = "kuberelay hosts remove " + message.ShellWord(message.OneLine(done.Name)) + configFlag(message.ShellWord(status.Config.File))
+		repeat = "kuberelay hosts remove " + message.ShellWord(message.OneLine(done.Name)) + configFlag(status.Config.File)
 	}
 	fmt.Fprint(s.out, afterRemoval(done, status, repeat))
 	return nil
@@ -181,7 +181,7 @@ func restoreHost(ctx context.Context, s streams, client *admin.Client, host stri
 	}
 	err = writeHosts(s, done.Hosts, describeApplied)
 	if status, _ := client.Status(ctx); !done.Unchanged && status.Config != nil && status.Config.HostFile != "" {
-		flag := configFlag(message.ShellWord(status.Config.File))
+		flag := configFlag(status.Config.File)
 		where := "the host with the CA key"
 		if slices.ContainsFunc(status.Peers, func(p admin.PeerStatus) bool { return p.Self && p.Name == done.Name }) {
 			where = "the other host with the CA key, if there is one" // a restored host has one too

@@ -26,6 +26,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/accounts"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const initLong = `Set up "kuberelay serve" so that users reach the cluster under their own
@@ -269,7 +270,7 @@ func (f *initFlags) outcome(r setup.Result) string {
 	}
 	steps = append(steps, "Start: "+startCommand(r.Config))
 	if len(f.Users) > 0 {
-		steps = append(steps, fmt.Sprintf("As a user: kubectl --kubeconfig=%s get pods", r.ClientKubeconfig))
+		steps = append(steps, fmt.Sprintf("As a user: kubectl --kubeconfig=%s get pods", message.ShellWord(r.ClientKubeconfig)))
 	}
 	if command := loginCommand(r.Configuration); command != "" {
 		steps = append(steps, "Give people this command: "+command)
@@ -398,12 +399,13 @@ func localKubeconfig(ctx context.Context) func(*config.Configuration) ([]byte, e
 // packaged reports whether file is the configuration that the packaged systemd unit uses.
 func packaged(file string) bool { return file == defaultConfig && serviceUser() != nil }
 
-// configFlag returns the flag that commands need to find a configuration file, with a space before it.
+// configFlag returns the flag that commands need to find a configuration file, with a space before it. It quotes
+// the path for a shell.
 func configFlag(file string) string {
 	if file == defaultConfig {
 		return ""
 	}
-	return " --config=" + file
+	return " --config=" + message.ShellWord(file)
 }
 
 func startCommand(file string) string {

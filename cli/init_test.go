@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func TestInitWritesWhatCheckAccepts(t *testing.T) {
@@ -23,7 +24,7 @@ func TestInitWritesWhatCheckAccepts(t *testing.T) {
 	if r.code != 0 || !strings.Contains(r.stdout, "resourceNames: [alice, bob], verbs: [impersonate]") || strings.Contains(r.stdout+r.stderr, "very-secret") {
 		t.Fatalf("%+v", r)
 	}
-	for _, want := range []string{"issues none that lasts", "expires on 2001-02-03", "roles of their own", "serve --config=" + filepath.Join(dir, "config.yaml")} {
+	for _, want := range []string{"issues none that lasts", "expires on 2001-02-03", "roles of their own", "serve --config=" + message.ShellWord(filepath.Join(dir, "config.yaml"))} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("no %q in\n%s", want, r.stderr)
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // otherHosts is what a command that has changed users or clusters says about the installation's other hosts.
@@ -41,7 +40,7 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 		o.steps = []string{"First make the same change on the host with the CA key."}
 		return o
 	}
-	o.steps = []string{"Update the other hosts: kuberelay hosts update" + configFlag(message.ShellWord(file))}
+	o.steps = []string{"Update the other hosts: kuberelay hosts update" + configFlag(file)}
 	return o
 }
 
@@ -60,7 +59,7 @@ func statusWithRemovals(ctx context.Context, cfg *config.Configuration) (admin.S
 // shareRecord is the advice after a certificate was issued on a host with the configuration in file.
 func shareRecord(file string) string {
 	return "the certificate works on all hosts already, but is on their record only once you run kuberelay hosts update" +
-		configFlag(message.ShellWord(file))
+		configFlag(file)
 }
 
 // savedRemovals returns the removed hosts in a state file, for when no process can be asked.

@@ -173,7 +173,7 @@ func revokedNameWarnings(ctx context.Context, cfg *config.Configuration, file, c
 	for _, name := range names {
 		warnings = append(warnings, fmt.Sprintf("the name %s is still revoked, which refuses some or all of the user's credentials: "+
 			"if that is no longer needed for anybody, run kuberelay revoke %[1]s --lift%s",
-			message.ShellWord(name), configFlag(message.ShellWord(file))))
+			message.ShellWord(name), configFlag(file)))
 	}
 	return warnings
 }
@@ -224,7 +224,7 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, kubeconfig *userKubeconf
 		steps = append(steps, fmt.Sprintf("With the kubeconfig that %s already has: kubectl --context=%s get pods\n"+
 			"     If that is older than the cluster, %s", r.Name, r.Cluster, howToReplaceKubeconfig(r)))
 	case r.ClientKubeconfig != "":
-		flags := fmt.Sprintf("--kubeconfig=%s --context=%s", r.ClientKubeconfig, r.Cluster)
+		flags := fmt.Sprintf("--kubeconfig=%s --context=%s", message.ShellWord(r.ClientKubeconfig), r.Cluster)
 		if r.Namespace != "" {
 			flags += " --namespace=" + r.Namespace
 		}
@@ -235,7 +235,7 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, kubeconfig *userKubeconf
 
 // howToReplaceKubeconfig says how a user gets a kubeconfig with a context for each cluster.
 func howToReplaceKubeconfig(r *setup.AddedUser) string {
-	flag := configFlag(message.ShellWord(r.Config))
+	flag := configFlag(r.Config)
 	if _, err := commonNameOf(r.Configuration, r.Client); err == nil {
 		return fmt.Sprintf("print a new one: kuberelay kubeconfig --client=%s%s > FILE", message.ShellWord(r.Client), flag)
 	}

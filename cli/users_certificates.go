@@ -61,7 +61,7 @@ func revocationAdvice(ctx context.Context, cfg *config.Configuration, file strin
 	var commands strings.Builder
 	for _, c := range all {
 		if c.State != issued.Untrusted && (c.State != issued.Revoked || !c.RevokedUntil.IsZero()) {
-			fmt.Fprintf(&commands, "  kuberelay revoke %s%s\n", c.Name, configFlag(message.ShellWord(file)))
+			fmt.Fprintf(&commands, "  kuberelay revoke %s%s\n", c.Name, configFlag(file))
 		}
 	}
 	if commands.Len() == 0 {

@@ -91,7 +91,7 @@ func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptio
 	r, err := setup.RemoveUser(ctx, o)
 	if err != nil && r.Client != "" && leaver.done == nil {
 		return fmt.Errorf("%w\nNothing was revoked. To lock the user out now, run this on any host where kuberelay runs: kuberelay revoke %s%s",
-			err, message.ShellWord(r.Client), configFlag(message.ShellWord(r.Config)))
+			err, message.ShellWord(r.Client), configFlag(r.Config))
 	}
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func revokeAdvice(ctx context.Context, r setup.RemovedUser) string {
 		where = ", on one of those, because kuberelay does not respond here"
 	}
 	return fmt.Sprintf("The other hosts still serve %s until they are updated. If the user is leaving, lock them out of all hosts now%s:\n"+
-		"  kuberelay revoke %s%s\n", r.Grants[0].Name, where, message.ShellWord(r.Client), configFlag(message.ShellWord(r.Config)))
+		"  kuberelay revoke %s%s\n", r.Grants[0].Name, where, message.ShellWord(r.Client), configFlag(r.Config))
 }
 
 // cleanUpGrant returns the steps that remove what is left of a grant in its cluster.

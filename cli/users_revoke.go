@@ -164,7 +164,7 @@ func (r *userRevocation) report(s streams) {
 		_ = writeHosts(streams{out: s.err, err: s.err}, &admin.Hosts{Applied: hosts.Applied}, describeHostEnded) // see writeOutcome
 		fmt.Fprint(s.err, r.describeUnconfirmed(hosts.Silent))
 	}
-	fmt.Fprint(s.err, describeEndedSessions(*r.done), describeNamesakes(*r.done, configFlag(message.ShellWord(r.file))), describeUnshared(*r.done))
+	fmt.Fprint(s.err, describeEndedSessions(*r.done), describeNamesakes(*r.done, configFlag(r.file)), describeUnshared(*r.done))
 	if hosts := outdatedHosts(*r.done); hosts != "" && len(r.cutoffs) > 0 {
 		fmt.Fprintf(s.err, "warning: kuberelay on %s is v0.15.0 or earlier. Until you upgrade and restart it, only the certificates on record are revoked there.\n", hosts)
 	} else {
@@ -181,7 +181,7 @@ func (r *userRevocation) describeUnconfirmed(hosts []string) string {
 	fmt.Fprintf(&b, "warning: no response from %s. A host that is down or cut off applies this once it is back; if it still serves clients, run there:\n",
 		message.OneLine(strings.Join(hosts, ", ")))
 	for _, name := range r.names {
-		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(name), configFlag(message.ShellWord(r.file)))
+		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(name), configFlag(r.file))
 	}
 	return b.String()
 }
@@ -196,7 +196,7 @@ func (r *userRevocation) incomplete() error {
 	if err != nil && len(r.cutoffs) > 0 && outdated != "" {
 		err = fmt.Errorf("%w, or upgrade and restart kuberelay on %s", err, outdated)
 	}
-	return errors.Join(leftToDo(*r.done, configFlag(message.ShellWord(r.file))), err, unsavedError(*r.done))
+	return errors.Join(leftToDo(*r.done, configFlag(r.file)), err, unsavedError(*r.done))
 }
 
 // unrecordedError returns an error if the record may lack a certificate that still works. cutOff says whether

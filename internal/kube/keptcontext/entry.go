@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Entry is a cluster or a credential that names a kubeconfig without a context. It is safe for concurrent use.
@@ -125,7 +126,7 @@ func Load(path string) (*api.Config, error) {
 		return nil, err
 	}
 	if err != nil { // not wrapped, because it may quote the file
-		return nil, fmt.Errorf("%s is not a valid kubeconfig: check it with kubectl config view --kubeconfig=%[1]s", path)
+		return nil, fmt.Errorf("%s is not a valid kubeconfig: check it with kubectl config view --kubeconfig=%s", path, message.ShellWord(path))
 	}
 	return k, nil
 }

@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+)
+
+func TestPrintedCommandsQuoteAPathOnce(t *testing.T) {
+	const dir = "/Application Support"
+	file := filepath.Join(dir, "config.yaml")
+	r := setup.Result{Configuration: &config.Configuration{Clients: []config.Client{{Name: "alice"}}}, Host: new(config.Host)}
+	r.Config = file
+	r.ClientKubeconfig = filepath.Join(dir, "kubeconfig")
+	var f initFlags
+	f.Users = []string{"alice"}
+	advice := f.outcome(r) + restartCommand(file) + (&control{config: file}).flags(newRBAC(streams{}))
+	flags := strings.Split(advice, "config=")[1:]
+	if len(flags) < 7 {
+		t.Fatalf("too few commands:\n%s", advice)
+	}
+	for _, value := range flags {
+		if !strings.HasPrefix(value, "'"+filepath.Dir(file)) && !strings.HasPrefix(value, "admin.kube") {
+			t.Errorf("a shell does not read the path as one word: %s", value)
+		}
+	}
+}

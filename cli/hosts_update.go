@@ -12,7 +12,6 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
-	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const hostsUpdateLong = `Bring the other hosts up to date with this one, over SSH. Run this command as
@@ -122,7 +121,7 @@ func updateHosts(ctx context.Context, u *hostupdate.Update, file string) error {
 	ctx, stop := rollBackOnSignal(ctx)
 	defer stop()
 	u.Own = cfg.Host
-	u.ConfigFlag = configFlag(message.ShellWord(file))
+	u.ConfigFlag = configFlag(file)
 	u.Process = client
 	u.Files = setup.Sender{Config: file}
 	for _, removal := range savedDecisions(cfg.StateFile, gossip.Remove) {

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const hostsUpdateLong = `Bring the other hosts up to date with this one, over SSH. Run this command as

@@ -31,7 +31,8 @@ type installation struct {
 	own                            history.State
 	recorded                       bool
 	stateErr, recordErr, bundleErr error
-	warnings                       []string
+	unlistErr                      error
+	warnings, leftOut              []string
 	sent                           []string
 	output                         strings.Builder
 	cancel                         context.CancelFunc
@@ -66,14 +67,16 @@ func (in *installation) State(context.Context, admin.Status) (history.State, []s
 	return in.own, nil, in.stateErr
 }
 
-func (in *installation) Record(context.Context, history.State, []history.History) ([]string, error) {
+func (in *installation) Record(context.Context, history.State, []history.State) ([]string, error) {
 	in.recorded = true
 	return nil, in.recordErr
 }
 
-func (in *installation) Bundle(_ context.Context, _ admin.Status, host string, peers []config.HostPeer) ([]byte, []string, error) {
-	return fmt.Appendf(nil, "%s of %s", host, namesOf(peers)), in.warnings, in.bundleErr
+func (in *installation) Bundle(_ context.Context, _ admin.Status, to Receiver) (Bundle, error) {
+	return Bundle{fmt.Appendf(nil, "%s of %s", to.Name, namesOf(to.Peers)), in.warnings, in.leftOut}, in.bundleErr
 }
+
+func (in *installation) Unlist(context.Context, *config.Host, string) error { return in.unlistErr }
 
 // stateOf returns the state of a host that has sent a version of its files for each letter.
 func stateOf(versions string) (s history.State) {
@@ -99,6 +102,20 @@ func onlyC(output Output, err error) func(string) (Output, error) {
 		}
 		return replying(nil)(host)
 	}
+}
+
+func cKnowsRemovalOf(host string) func(string) (Output, error) {
+	return onlyC(Output{Stdout: history.Reply{Host: "c", Removed: []admin.RemovedHost{{Name: host}}}.Encode()}, nil)
+}
+
+// keepsAtB makes the host b keep something, and exit with 1.
+func (in *installation) keepsAtB(kept history.Kept) {
+	in.onResult = func(o *Output) {
+		if strings.HasPrefix(in.sent[len(in.sent)-1], "b:") {
+			o.Stdout = kept.Encode()
+		}
+	}
+	in.onSend = func(host string) (bool, error) { return true, map[string]error{"b": errors.New("exit status 1")}[host] }
 }
 
 func (in *installation) remote(_ context.Context, host string, c Command) (output Output, err error) {
@@ -207,11 +224,49 @@ func TestUpdate(t *testing.T) {
 			func(in *installation) { in.NewAuthority, in.onAsk = true, replying(map[string]string{"c": "ab"}) },
 			nil, "delete authority.key here, and run there: kuberelay renew --new-authority\n[^\n]*hosts update --new-authority\n", 0,
 		},
-		"force for one host warns of the others": {
+		"force for one host asks no other": {
 			func(in *installation) {
-				in.Force, in.Names, in.onAsk = true, []string{"c"}, replying(map[string]string{"c": "ab"})
+				in.Force, in.Names, in.onAsk = true, []string{"c"}, replying(map[string]string{"b": "ab", "c": "ab"})
 			},
-			sent{toC}, "warning: later updates .* without --force", time.Second,
+			sent{toC}, "^Asking c [^\n]*\nwarning: --force undoes the updates that c has.*<nil>", time.Second,
+		},
+		"a host that keeps something stops no other": {
+			func(in *installation) {
+				in.SSHFlags, in.ConfigFlag = " --sudo", " --config=/k"
+				in.keepsAtB(history.Kept{Files: []string{"/k\x1b"}, Peers: []config.HostPeer{{Name: "d;", Address: "::4"}}, Clients: []string{"bob"}})
+			},
+			sent{"b: --with-config --config=/k - < b of a, b, c", "c: --with-config --config=/k - < c of a, b, c"},
+			"b: partly updated\n.*c: updated\nThis host agrees with c.\nb has taken .*version of /k\n.*still serves: bob\n" +
+				".*hosts add --replace 'd;' --address=::4 .*hosts update --force b --sudo --config=/k\n[^\n]*$", time.Second,
+		},
+		"a host that keeps something gets the configuration after the CA": {
+			func(in *installation) {
+				in.Names, in.NewAuthority = []string{"b"}, true
+				in.keepsAtB(history.Kept{Files: []string{"f"}})
+			},
+			sent{"b: --new-authority - < b of a, b, c", toB}, "b: partly updated\nb has taken", 0,
+		},
+		"a file that is left out fails the command once": {
+			func(in *installation) { in.leftOut = []string{"f is damaged"} }, sent{toB, toC}, "agrees with b, c.\nf is damaged$", time.Second,
+		},
+		"a host that another knows to be removed gets nothing": {
+			func(in *installation) { in.Force, in.onAsk = true, cKnowsRemovalOf("b") },
+			sent{"c: --with-config - < c of a, c"}, "b: skipped\n.*b gets no secrets, because c says .*hosts remove b\n.*--force b$", time.Second,
+		},
+		"a host that knows of its own removal gets nothing": {
+			func(in *installation) { in.Names, in.onAsk = []string{"c"}, cKnowsRemovalOf("c") }, nil, "c gets no secrets, because c says", 0,
+		},
+		"a removal that this host knows to be undone does not count": {
+			func(in *installation) { in.Restored, in.onAsk = []string{"c"}, cKnowsRemovalOf("c") }, sent{toB, toC}, "<nil>", time.Second,
+		},
+		"force for a named host overrules its removal": {
+			func(in *installation) { in.Force, in.Names, in.onAsk = true, []string{"c"}, cKnowsRemovalOf("c") }, sent{toC}, "<nil>", time.Second,
+		},
+		"a removed host that stays listed is a warning": {
+			func(in *installation) {
+				in.unlistErr, in.status.RemovedHosts = errors.New("read-only"), []admin.RemovedHost{{Name: "c"}}
+			},
+			sent{"b: --with-config - < b of a, b"}, "^warning: c is removed, but .*read-only\n.*<nil>", time.Second,
 		},
 		"diverged histories need a choice": {
 			func(in *installation) {
@@ -277,7 +332,7 @@ func TestUpdate(t *testing.T) {
 				in.status.Peers[2].State = admin.PeerRemoved
 				in.status.RemovedHosts = []admin.RemovedHost{{Name: "c"}}
 			},
-			sent{"b: --with-config - < b of a, b"}, "<nil>", time.Second,
+			sent{"b: --with-config - < b of a, b"}, "^c .* host.yaml no longer lists it\n.*<nil>", time.Second,
 		},
 		"a removed host gets nothing by its name": {
 			func(in *installation) {

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
+	"encoding/pem"
 	"errors"
 	"io"
 	"io/fs"
@@ -12,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
@@ -21,6 +25,9 @@ import (
 )
 
 var threeHosts = []string{"bastion-1", "bastion-2", "bastion-3"}
+
+// Each installation has the stored credential of dave, and a token that a job renews.
+const davesFile, jobsFile = "user-credentials/prod/dave.kubeconfig", "job.token"
 
 // installation is three hosts without processes. Any of them can write bundles, because each has its files at the same
 // path while it runs a command, and in a directory of its own otherwise.
@@ -32,12 +39,21 @@ type installation struct {
 	host   string // the current host
 	off    map[string]bool
 	// onBundle, unless nil, is called in place of install when a host gets a bundle.
-	onBundle func(host string, install func() error) error
+	onBundle func(host string, bundle []byte, install func([]byte) error) error
 }
 
 func newInstallation(t *testing.T) *installation {
 	h, r := firstHost(t)
 	in := &installation{t: t, config: r.Config, dir: h.Layout.Config, parked: t.TempDir(), host: threeHosts[0], off: map[string]bool{}}
+	in.storeCredential(in.host, "first")
+	write(t, in.path(in.host, jobsFile), "first")
+	edit(t, r.Config, "\npolicies:", "- {name: job, tokenFile: "+in.path(in.host, jobsFile)+"}\n"+
+		"- {name: user.prod.dave, kubeconfig: {path: "+in.path(in.host, davesFile)+"}}\n\npolicies:")
+	edit(t, r.Config, "\nclients:\n", `
+clients:
+- {name: job, match: [{uid: 4001}], grants: [{cluster: prod, credential: job, policy: read-only}]}
+- {name: "dave", match: [{uid: 4002}], grants: [{cluster: prod, credential: user.prod.dave, policy: read-only}]}
+`)
 	for _, name := range threeHosts[1:] {
 		in.replace(name, threeHosts[0])
 	}
@@ -105,6 +121,48 @@ func (in *installation) addUser(host, name string) {
 		PrintRoles: noRoles, Issue: startsIn("prod")}))
 }
 
+func (in *installation) removeUser(host, name string) {
+	must(RemoveUser(in.t.Context(), RemoveUserOptions{Config: in.on(host), Name: name}))
+}
+
+func (in *installation) storeCredential(host, token string) {
+	must(0, os.MkdirAll(filepath.Dir(in.path(host, davesFile)), 0o755))
+	write(in.t, in.path(host, davesFile), `{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
+  clusters: [{name: c, cluster: {server: "https://prod.example.org"}}], users: [{name: u, user: {token: "`+token+`"}}]}`)
+}
+
+// comment appends a comment to a YAML file, as an editor would.
+func (in *installation) comment(host, name, text string) {
+	write(in.t, in.path(host, name), in.read(host, name)+"# "+text+"\n")
+}
+
+func (in *installation) cutShort(host, name string) {
+	text := in.read(host, name)
+	write(in.t, in.path(host, name), text[:len(text)/2])
+}
+
+// withClock returns the bundle that a sender writes whose clock is ahead by an offset.
+func (in *installation) withClock(sender string, text []byte, offset time.Duration) []byte {
+	ca := must(tls.X509KeyPair([]byte(in.read(sender, authority.CertFile)), []byte(in.read(sender, authority.KeyFile))))
+	return changeBundle(text, func(b *bundle) {
+		for i, f := range b.Files {
+			if f.Name != "tls.crt" && f.Name != "relay.crt" {
+				continue
+			}
+			c := leafOf(f.Content)
+			c.NotBefore, c.NotAfter = c.NotBefore.Add(offset), c.NotAfter.Add(offset)
+			der := must(x509.CreateCertificate(rand.Reader, c, ca.Leaf, c.PublicKey, ca.PrivateKey))
+			_, chain := pem.Decode(f.Content)
+			b.Files[i].Content = append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), chain...)
+		}
+	})
+}
+
+func (in *installation) hasValidCertificate(host string) bool {
+	pair, err := tls.X509KeyPair([]byte(in.read(host, "tls.crt")), []byte(in.read(host, "tls.key")))
+	return err == nil && time.Now().After(pair.Leaf.NotBefore) && time.Now().Before(pair.Leaf.NotAfter)
+}
+
 func (in *installation) hasUser(host, name string) bool {
 	return strings.Contains(in.read(host, "config.yaml"), `name: "`+name+`"`)
 }
@@ -121,7 +179,7 @@ func (in *installation) update(sender string, force bool, names ...string) error
 	must(0, err)
 	u := hostupdate.Update{
 		Own: cfg.Host, Names: names, Force: force, Out: io.Discard, Err: io.Discard,
-		Process: noProcess{}, Files: sentFiles{Sender{Config: in.config, Loaded: checksum(text)}, force}, Remote: in.ssh,
+		Process: loneProcess(checksum(text)), Files: Sender{Config: in.config}, Remote: in.ssh,
 	}
 	return u.Run(in.t.Context())
 }
@@ -135,14 +193,24 @@ func (in *installation) ssh(ctx context.Context, host string, c hostupdate.Comma
 		reply, _, err := ReplyToQuestion(ctx, in.on(host))
 		return hostupdate.Output{Stdout: reply.Encode()}, err
 	}
-	install := func() error {
-		_, err := in.install(host, c.Input)
+	output := hostupdate.Output{Stderr: []byte(hostupdate.RenewedLine)}
+	install := func(bundle []byte) error {
+		r, err := in.install(host, bundle)
+		if err == nil && len(r.Failures) > 0 {
+			err = errors.New(strings.Join(r.Failures, "; "))
+		}
+		if err == nil && !r.Kept.IsEmpty() {
+			output.Stdout = r.Kept.Encode()
+		}
 		return err
 	}
+	var err error
 	if in.onBundle != nil {
-		return hostupdate.Output{Stderr: []byte(hostupdate.RenewedLine)}, in.onBundle(host, install)
+		err = in.onBundle(host, c.Input, install)
+	} else {
+		err = install(c.Input)
 	}
-	return hostupdate.Output{Stderr: []byte(hostupdate.RenewedLine)}, install()
+	return output, err
 }
 
 // install is kuberelay renew --with-config on a host.
@@ -153,28 +221,16 @@ func (in *installation) install(host string, bundle []byte) (Renewed, error) {
 	})
 }
 
-// noProcess is a kuberelay that is in contact with no host, as after a restore with an old gossip key.
-type noProcess struct{}
+// loneProcess is a kuberelay that is in contact with no host, as after a restore with an old gossip key. It has loaded
+// the file with this hash.
+type loneProcess string
 
-func (noProcess) Status(context.Context) (admin.Status, error)   { return admin.Status{}, nil }
-func (noProcess) Reload(context.Context, bool) ([]string, error) { return nil, nil }
-
-type sentFiles struct {
-	sender Sender
-	force  bool
+func (p loneProcess) status() admin.Status {
+	return admin.Status{Config: &admin.ConfigStatus{FileHash: string(p)}}
 }
 
-func (f sentFiles) State(ctx context.Context, _ admin.Status) (history.State, []string, error) {
-	return f.sender.State(ctx)
-}
-
-func (f sentFiles) Record(ctx context.Context, asked history.State, receivers []history.History) ([]string, error) {
-	return RecordUpdate(ctx, f.sender.Config, asked, receivers)
-}
-
-func (f sentFiles) Bundle(ctx context.Context, _ admin.Status, host string, peers []config.HostPeer) ([]byte, []string, error) {
-	return f.sender.Bundle(ctx, host, peers, f.force)
-}
+func (p loneProcess) Status(context.Context) (admin.Status, error) { return p.status(), nil }
+func (loneProcess) Reload(context.Context, bool) ([]string, error) { return nil, nil }
 
 // startsIn returns a [UserOptions.Issue] that writes no kubeconfig.
 func startsIn(cluster string) func(*AddedUser) (string, error) {

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
 
@@ -85,12 +86,12 @@ func TestAnUpdateHasNoCurrentContextThatIsInDoubt(t *testing.T) {
 		t.Errorf("adding a host: %v", err)
 	}
 
-	sender := Sender{Config: first.Config, Loaded: checksum(must(os.ReadFile(first.Config)))}
-	encoded, warnings, err := sender.Bundle(t.Context(), "bastion-2", nil, false)
-	if err != nil || !mentions(warnings, first.State+".contexts") {
-		t.Fatalf("%q, %v", warnings, err)
+	running := loneProcess(hashOfFile(first.Config)).status()
+	b, err := Sender{first.Config}.Bundle(t.Context(), running, hostupdate.Receiver{Name: "bastion-2"})
+	if err != nil || !mentions(b.Warnings, first.State+".contexts") {
+		t.Fatalf("%q, %v", b.Warnings, err)
 	}
-	for _, f := range must(readBundle(bytes.NewReader(encoded))).Files {
+	for _, f := range must(readBundle(bytes.NewReader(b.Text))).Files {
 		if strings.HasSuffix(f.Name, ".kubeconfig") && must(clientcmd.Load(f.Content)).CurrentContext != "" {
 			t.Errorf("%s has a current context", f.Name)
 		}

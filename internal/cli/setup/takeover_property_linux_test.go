@@ -3,38 +3,29 @@ package setup
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
-
-// A fact is a user, a user's removal, or a gossip key.
-type fact struct{ kind, name string }
-
-// knowledge is what the test knows of a host, without looking at its history.
-type knowledge struct {
-	had     map[fact]bool // all facts that the host's files have had
-	brought map[fact]bool // those that a bundle has had
-}
-
-func (k knowledge) clone() knowledge { return knowledge{maps.Clone(k.had), maps.Clone(k.brought)} }
 
 // randomOperator changes an installation at random, and checks each update.
 type randomOperator struct {
 	*installation
 	random  *rand.Rand
-	known   map[string]knowledge
+	model   map[string]hostModel
+	edits   int
 	backups []func() (host string)
 	users   []string
+	clock   time.Duration  // how far the sender's is ahead
 	seen    map[string]int // how often each kind of event has happened
 }
 
@@ -43,9 +34,9 @@ func TestNoUpdateUndoesWhatItsSenderNeverHad(t *testing.T) {
 	for seed := range testenv.Size(6, longTakeoverSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			o := &randomOperator{installation: newInstallation(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), seen: seen}
-			o.known = map[string]knowledge{}
+			o.model = map[string]hostModel{}
 			for _, host := range threeHosts {
-				o.known[host] = knowledge{map[fact]bool{}, map[fact]bool{}}
+				o.model[host] = o.firstModel(host)
 			}
 			o.backUpHost(threeHosts[0])
 			for range 40 {
@@ -55,7 +46,9 @@ func TestNoUpdateUndoesWhatItsSenderNeverHad(t *testing.T) {
 		})
 	}
 	t.Log(seen)
-	for _, event := range []string{"accepted", "behind", "diverged", "restored", "killed", "replaced"} {
+	for _, event := range []string{
+		"accepted", "behind", "diverged", "restored", "killed", "replaced", "kept", "left out", "repaired", "wrong clock", "agreed",
+	} {
 		if seen[event] == 0 {
 			t.Errorf("no seed had the event %q", event)
 		}
@@ -71,118 +64,119 @@ func (o *randomOperator) keyHolder() string {
 func (o *randomOperator) step() {
 	host := o.keyHolder()
 	other := o.pick(slices.DeleteFunc(slices.Clone(threeHosts), func(name string) bool { return name == host }))
-	switch n := o.random.IntN(20); {
+	switch n := o.random.IntN(28); {
 	case n < 6:
 		o.change(host)
+	case n < 9:
+		o.change(other)
 	case n < 11:
-		o.off = map[string]bool{other: o.random.IntN(2) == 0}
-		if err := o.checkedUpdate(host, false); refusers(err) != nil && o.random.IntN(2) == 0 {
+		o.damage(o.pick(threeHosts))
+	case n < 18:
+		o.off = map[string]bool{other: o.random.IntN(3) == 0}
+		o.clock = []time.Duration{0, 0, 0, 0, 45 * time.Minute, 2 * time.Hour, -3 * time.Hour, -2 * Lifetime}[o.random.IntN(8)]
+		if err := o.checkedUpdate(host, false); err != nil && o.random.IntN(3) == 0 {
 			o.followAdvice(host)
 		}
-	case n < 12:
+	case n < 20:
 		o.killedUpdate(host)
-	case n < 14:
+	case n < 22:
 		o.backUpHost(host)
-	case n < 17:
+	case n < 25:
 		o.t.Log("restore", o.backups[o.random.IntN(len(o.backups))]())
 		o.seen["restored"]++
-	case n < 19:
+	case n < 27:
 		o.t.Log(other, "gets the key")
 		o.copyKey(host, other)
-	default:
+	case !o.model[host].files[davesFile].damaged:
 		o.t.Log(host, "replaces", other)
 		o.replace(other, host)
-		o.noteBundle(host, other)
+		o.model[other] = o.model[host].clone()
 		o.seen["replaced"]++
 	}
 }
 
 func (o *randomOperator) backUpHost(host string) {
 	o.t.Log("back up", host)
-	restore, known := o.backUp(host), o.known[host].clone()
+	restore, model := o.backUp(host), o.model[host].clone()
 	o.backups = append(o.backups, func() string {
 		restore()
-		o.known[host] = known.clone()
+		o.model[host] = model.clone()
 		return host
 	})
 }
 
+// change runs a command, an editor or a job on a host.
 func (o *randomOperator) change(host string) {
 	present := slices.DeleteFunc(slices.Clone(o.users), func(user string) bool { return !o.hasUser(host, user) })
-	var f fact
-	switch n := o.random.IntN(5); {
-	case n == 0:
-		f = fact{"key", o.rotateGossipKey(host)}
-	case n < 3 && len(present) > 0:
-		f = fact{"removal", o.pick(present)}
-		must(RemoveUser(o.t.Context(), RemoveUserOptions{Config: o.on(host), Name: f.name}))
-	default:
-		f = fact{"user", fmt.Sprint("user-", len(o.users))}
-		o.users = append(o.users, f.name)
-		o.addUser(host, f.name)
-	}
-	o.t.Log(host, "gets", f)
-	o.known[host].had[f] = true
-}
-
-func (o *randomOperator) holds(host string, f fact) bool {
-	if f.kind == "key" {
-		return o.read(host, "gossip.key") == f.name
-	}
-	return o.hasUser(host, f.name) == (f.kind == "user")
-}
-
-// shared returns the files on which the hosts have to agree.
-func (o *randomOperator) shared(host string) string {
-	return o.read(host, "config.yaml") + o.read(host, "gossip.key") + o.read(host, startsFile)
-}
-
-// noteBundle notes that a receiver has installed a sender's files.
-func (o *randomOperator) noteBundle(sender, receiver string) {
-	k := o.known[sender]
-	for f := range k.had {
-		// A user who was added and removed between two updates has left no trace.
-		if o.holds(sender, f) && (f.kind != "removal" || k.brought[fact{"user", f.name}]) {
-			k.brought[f] = true
+	unique := fmt.Sprint("edit-", o.random.Uint64())
+	n := o.random.IntN(10)
+	o.t.Log(host, "gets a change of kind", n)
+	o.edit(host, func() {
+		switch {
+		case n == 0:
+			o.rotateGossipKey(host)
+		case n == 1:
+			o.comment(host, "config.yaml", unique)
+		case n == 2:
+			o.comment(host, "prod.kubeconfig", unique)
+		case n == 3:
+			o.storeCredential(host, unique)
+		case n == 4:
+			write(o.t, o.path(host, jobsFile), unique)
+		case n < 8 && len(present) > 0:
+			user := o.pick(present)
+			o.removeUser(host, user)
+			o.model[host].removed[user] = true
+		default:
+			o.users = append(o.users, fmt.Sprint("user-", len(o.users)))
+			o.addUser(host, o.users[len(o.users)-1])
 		}
-	}
-	o.known[receiver] = k.clone()
+	})
 }
 
-// checkedUpdate runs an update, and checks that it undoes nothing. A refused one must change no host at all.
-func (o *randomOperator) checkedUpdate(sender string, force bool) error {
+func (o *randomOperator) damage(host string) {
+	o.t.Log(host, "gets a damaged credential")
+	o.cutShort(host, davesFile)
+	f := o.model[host].files[davesFile]
+	f.damaged = true
+	o.model[host].files[davesFile] = f
+}
+
+// checkedUpdate runs an update, and checks each bundle. A refused update must change no host at all, and after a
+// successful one the hosts must agree.
+func (o *randomOperator) checkedUpdate(sender string, force bool, names ...string) error {
 	before := map[string]map[string]string{}
-	learned := map[fact]bool{}
 	for _, host := range threeHosts {
 		before[host] = filesIn(o.t, o.dirOf(host))
-		if !o.off[host] && (force || o.shared(host) == o.shared(sender)) {
-			maps.Copy(learned, o.known[host].had)
-		}
 	}
 	next := o.onBundle
 	defer func() { o.onBundle = next }()
-	o.onBundle = func(host string, install func() error) error {
-		maps.Copy(o.known[sender].had, learned)
-		for f := range o.known[host].brought {
-			if o.holds(host, f) && !o.holds(sender, f) && !o.known[sender].had[f] {
-				o.t.Fatalf("%s takes %v from %s, and never had it", sender, f, host)
+	o.onBundle = func(host string, bundle []byte, install func([]byte) error) error {
+		checked := func(bundle []byte) error {
+			contents := o.contents(host)
+			err := install(o.withClock(sender, bundle, o.clock))
+			if mentions(err, "correct the clock") && o.clock != 0 {
+				o.seen["wrong clock"]++
+			} else if err != nil {
+				o.t.Fatalf("%s had no objection, and then refuses the bundle: %v", host, err)
 			}
+			o.checkBundle(sender, host, contents, force)
+			o.seen["accepted"]++
+			return err
 		}
-		if err := install(); err != nil {
-			o.t.Fatalf("%s had no objection, and then refuses the bundle: %v", host, err)
-		}
-		o.noteBundle(sender, host)
-		o.seen["accepted"]++
 		if next != nil {
-			return next(host, nil)
+			return next(host, bundle, checked)
 		}
-		return nil
+		return checked(bundle)
 	}
-	err := o.update(sender, force)
-	o.t.Logf("update from %s, force %t, off %v: %.150v", sender, force, o.off, err)
+	err := o.update(sender, force, names...)
+	o.t.Logf("update from %s to %v, force %t, off %v, clock %v: %.300q", sender, names, force, o.off, o.clock, fmt.Sprint(err))
 	for _, host := range threeHosts {
 		if diff := cmp.Diff(before[host], filesIn(o.t, o.dirOf(host))); diff != "" && refusers(err) != nil {
 			o.t.Fatalf("a refused update has changed %s:\n%s", host, diff)
+		}
+		if files := o.differences(host, sender); files != "" && err == nil && (names == nil || names[0] == host) {
+			o.t.Fatalf("the update has succeeded, and %s differs in %s", host, files)
 		}
 	}
 	return err
@@ -193,25 +187,41 @@ func (o *randomOperator) dirOf(host string) string {
 	return o.dir
 }
 
-// killedUpdate ends an update after its first host, and repeats it.
+// killedUpdate ends an update at its first host, which has replaced some files and has recorded nothing, and repeats it
+// after a further change.
 func (o *randomOperator) killedUpdate(sender string) {
-	o.off = map[string]bool{}
-	o.onBundle = func(string, func() error) error {
-		o.off = map[string]bool{threeHosts[0]: true, threeHosts[1]: true, threeHosts[2]: true}
+	o.off, o.clock = map[string]bool{}, 0
+	killed := false
+	o.onBundle = func(host string, bundle []byte, install func([]byte) error) error {
+		if killed {
+			return errors.New("killed")
+		}
+		killed = true
+		record, contents, model := o.read(host, history.File), o.contents(host), o.model[host].clone()
+		must(0, install(bundle))
+		write(o.t, o.path(host, history.File), record)
+		if name := o.pick(editedFiles); contents[name] != "" && o.random.IntN(2) == 0 {
+			write(o.t, o.path(host, name), contents[name])
+			o.model[host].files[name] = model.files[name]
+			if name == "config.yaml" {
+				o.model[host] = hostModel{o.model[host].files, model.removed}
+			}
+		}
 		return errors.New("killed")
 	}
-	err := o.checkedUpdate(sender, false)
+	_ = o.checkedUpdate(sender, false)
 	o.onBundle = nil
-	o.off = map[string]bool{}
-	if refusers(err) != nil {
+	if !killed {
 		return
 	}
 	o.seen["killed"]++
 	o.change(sender)
-	if err := o.checkedUpdate(sender, false); err != nil {
+	if err := o.checkedUpdate(sender, false); refusers(err) != nil { // which also checks that nothing is kept for no reason
 		o.t.Fatalf("a killed update cannot be repeated: %v", err)
 	}
 }
+
+var forceAdvice = regexp.MustCompile(`overwrite that host: kuberelay hosts update --force (\S+)`)
 
 var refuserLine = regexp.MustCompile(`(?m)^  (\S+): last update `)
 
@@ -223,45 +233,57 @@ func refusers(err error) (hosts []string) {
 	return hosts
 }
 
-// followAdvice turns all hosts on, and does what each refusal says, until they agree.
+// followAdvice turns all hosts on, corrects the clock, and does what each error says, until the hosts agree.
 func (o *randomOperator) followAdvice(sender string) {
-	o.off = map[string]bool{}
+	o.off, o.clock = map[string]bool{}, 0
 	force := false
 	for tries := 0; ; tries++ {
 		err := o.checkedUpdate(sender, force)
 		if err == nil {
 			break
 		}
-		if refusers(err) == nil || tries == len(threeHosts) {
+		if tries == len(threeHosts)+1 {
 			o.t.Fatalf("the advice leads nowhere: %v", err)
 		}
-		choices := refusers(err)
-		force = strings.Contains(err.Error(), "run there: kuberelay hosts update --force")
-		if force {
-			o.wantDiverged(sender, choices)
-			choices = append(choices, sender)
-		} else {
-			o.seen["behind"]++
+		force = false
+		if refusers(err) != nil {
+			sender, force = o.takeOver(sender, err)
 		}
-		chosen := o.pick(choices)
-		o.copyKey(sender, chosen)
-		if chosen != sender {
-			must(0, os.Remove(o.path(sender, authority.KeyFile)))
+		if mentions(err, davesFile+" is damaged") {
+			o.edit(sender, func() { o.storeCredential(sender, fmt.Sprint("restored-", o.random.Uint64())) })
 		}
-		sender = chosen
-	}
-	for _, host := range threeHosts {
-		if o.shared(host) != o.shared(sender) {
-			o.t.Fatalf("%s differs from %s", host, sender)
+		for _, advice := range forceAdvice.FindAllStringSubmatch(err.Error(), -1) {
+			if err := o.checkedUpdate(sender, true, advice[1]); err != nil {
+				o.t.Fatalf("the advice fails: %v", err)
+			}
 		}
 	}
+	o.seen["agreed"]++
 	// Any host can go on from here.
 	next := o.pick(threeHosts)
 	o.copyKey(sender, next)
 	o.change(next)
 	if err := o.checkedUpdate(next, false); err != nil {
-		o.t.Fatalf("an ordinary takeover is refused: %v", err)
+		o.t.Fatalf("an ordinary takeover fails: %v", err)
 	}
+}
+
+// takeOver moves the CA key to one of the hosts that a refusal names.
+func (o *randomOperator) takeOver(sender string, refusal error) (chosen string, force bool) {
+	choices := refusers(refusal)
+	force = mentions(refusal, "run there: kuberelay hosts update --force")
+	if force {
+		o.wantDiverged(sender, choices)
+		choices = append(choices, sender)
+	} else {
+		o.seen["behind"]++
+	}
+	chosen = o.pick(choices)
+	o.copyKey(sender, chosen)
+	if chosen != sender {
+		must(0, os.Remove(o.path(sender, authority.KeyFile)))
+	}
+	return chosen, force
 }
 
 // wantDiverged checks that --force is needed: the sender refuses a bundle of one of the hosts that have refused it.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -19,18 +20,18 @@ func TestAnUpdateAddsNoHostAndSendsOnlyTheLoadedFile(t *testing.T) {
 	h, r := firstHost(t)
 	bundleFor(t, r.Config, "bastion-2")
 	before, cfg := h.files(t), must(config.Load(r.Config))
-	sender, peers := Sender{r.Config, cfg.FileHash}, []config.HostPeer{{Name: "bastion-1"}, cfg.Host.Peers[0]}
-	text, _, err := sender.Bundle(t.Context(), "bastion-2", peers, false)
-	if b := must(readBundle(bytes.NewReader(must(text, err)))); b.Address != "127.0.0.2" || len(b.Peers) != 1 {
+	sender, running := Sender{r.Config}, loneProcess(cfg.FileHash).status()
+	to := hostupdate.Receiver{Name: "bastion-2", Peers: []config.HostPeer{{Name: "bastion-1"}, cfg.Host.Peers[0]}}
+	if b := must(readBundle(bytes.NewReader(must(sender.Bundle(t.Context(), running, to)).Text))); b.Address != "127.0.0.2" || len(b.Peers) != 1 {
 		t.Errorf("the bundle is for %s, with the peers %v", b.Address, b.Peers)
 	}
-	if _, _, err := sender.Bundle(t.Context(), "bastion-3", peers, false); !mentions(err, "bastion-3 is no longer in") {
+	if _, err := sender.Bundle(t.Context(), running, hostupdate.Receiver{Name: "bastion-3"}); !mentions(err, "bastion-3 is no longer in") {
 		t.Error(err)
 	}
-	if _, _, err := (Sender{r.Config, "0"}).Bundle(t.Context(), "bastion-2", peers, false); !mentions(err, "not the file that the running") {
+	if _, err := sender.Bundle(t.Context(), loneProcess("0").status(), to); !mentions(err, "not the file that the running") {
 		t.Error(err)
 	}
-	if _, err := RecordUpdate(t.Context(), r.Config, history.State{Digest: "earlier"}, nil); !mentions(err, "have just changed") {
+	if _, err := sender.Record(t.Context(), history.State{Digest: "earlier"}, nil); !mentions(err, "have just changed") {
 		t.Error(err)
 	}
 	if diff := cmp.Diff(before, h.files(t)); diff != "" {
@@ -45,9 +46,9 @@ func TestAnUpdateNamesTheFilesThatItDoesNotSend(t *testing.T) {
 	must(0, os.Rename(r.GossipKey, key))
 	edit(t, r.Config, r.GossipKey, key)
 	cfg := must(config.Load(r.Config))
-	_, warnings, err := Sender{r.Config, cfg.FileHash}.Bundle(t.Context(), "bastion-2", cfg.Host.Peers, false)
-	if err != nil || !mentions(warnings, key+" is not sent") {
-		t.Error(warnings, err)
+	b, err := Sender{r.Config}.Bundle(t.Context(), loneProcess(cfg.FileHash).status(), hostupdate.Receiver{Name: "bastion-2"})
+	if err != nil || !mentions(b.Warnings, key+" is not sent") {
+		t.Error(b.Warnings, err)
 	}
 }
 

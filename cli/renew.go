@@ -168,8 +168,8 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	switch {
 	case r.Kept.IsEmpty():
 		return err
-	case err == nil && r.Report:
-		_, err = s.out.Write(r.Kept.Encode())
+	case err == nil && r.Report != nil:
+		_, err = s.out.Write(r.Report)
 		return cmp.Or(err, errNo)
 	}
 	return errors.Join(err, explainKept(r.Kept, o.Config))

@@ -46,6 +46,9 @@ func (r *renewal) prepareTakeover(b *bundle) {
 	if !r.behind {
 		r.saveUpdate(b)
 	}
+	if b.Report && !r.Kept.IsEmpty() {
+		r.Report = r.Kept.Encode()
+	}
 }
 
 // takePeers replaces the peers in the host file, except those that the sender has never had. It keeps no host that is

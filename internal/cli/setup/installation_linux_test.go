@@ -199,8 +199,8 @@ func (in *installation) ssh(ctx context.Context, host string, c hostupdate.Comma
 		if err == nil && len(r.Failures) > 0 {
 			err = errors.New(strings.Join(r.Failures, "; "))
 		}
-		if err == nil && !r.Kept.IsEmpty() {
-			output.Stdout = r.Kept.Encode()
+		if err == nil {
+			output.Stdout = r.Report
 		}
 		return err
 	}

@@ -63,8 +63,8 @@ type Renewed struct {
 	Failures []string
 	// Kept is what a bundle has not replaced, because its sender has never had it. That is a failure too.
 	Kept history.Kept
-	// Report is true if the sender explains Kept to the operator.
-	Report bool
+	// Report is Kept for a sender that explains it to the operator; nil for a bundle that was passed by hand.
+	Report []byte
 }
 
 // externalCAWarning is the warning about a certificate of another CA.

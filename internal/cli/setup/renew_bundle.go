@@ -25,7 +25,6 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 			b.Name, r.Config)
 	}
 	r.received = b
-	r.Report = b.Report
 	r.compare(b)
 	bundled := make(map[string]bundleFile) // by path; entries are removed as they are handled
 	r.bundled = make(map[string]bool)

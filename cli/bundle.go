@@ -17,7 +17,7 @@ func receiveBundle(name string) (_ []byte, err error) {
 		}
 		defer f.Close()
 	}
-	text, err := bounded.File.ReadAll(f, name)
+	text, err := bounded.File.ReadAll(f, f.Name())
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the bundle: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
@@ -79,7 +80,11 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := cmp.Or(b.checkContexts(cfg), b.checkStarts()); err != nil {
+	if !o.Replace && slices.ContainsFunc(b.Damaged, isNeededToJoin) {
+		return r, errors.New("no host was added: " + strings.Join(leftOut, "\n"))
+	}
+	siblings := findSiblings(ctx, o.Config, cfg)
+	if err := cmp.Or(b.checkContexts(cfg), b.checkStarts(), siblings.checkNotCopy("send it to another host")); err != nil {
 		return r, err
 	}
 	r.LeftOut = leftOut
@@ -101,7 +106,7 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, err
 	}
 	saved, _ := history.Read(b.ConfigDirectory) // addHistory warns
-	r.Warnings = append(r.Warnings, b.addHistory(files, loadedHashes(runningConfig(ctx, cfg.Admin.ControlSocket), o.Config))...)
+	r.Warnings = append(r.Warnings, b.addHistory(files, loadedHashes(siblings.running, o.Config))...)
 	encoded, err := b.encode()
 	if err == nil {
 		err = o.Print(encoded)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
@@ -62,7 +64,8 @@ func TestARemovedClusterLeavesOnlyTheRecordOfItsPorts(t *testing.T) {
 	for _, file := range []string{f.Config, second.Config, copied.Config} {
 		wantText(t, string(must(os.ReadFile(beside(file, portsFile)))), "staging")
 		for path, content := range filesIn(t, filepath.Dir(file)) {
-			if name := filepath.Base(path); strings.Contains(name+content, "staging") && name != portsFile && name != "config.yaml.before" {
+			name := filepath.Base(path)
+			if strings.Contains(name+content, "staging") && !slices.Contains([]string{portsFile, history.File, "config.yaml.before"}, name) {
 				t.Errorf("%s is left with:\n%s", path, content)
 			}
 		}

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"net/url"
@@ -49,13 +48,6 @@ func (s *siblings) localContexts(
 		return nil, warnings
 	}
 	return []replacement{{path, text}}, warnings
-}
-
-// localContexts is [siblings.localContexts] for the configuration in file.
-func localContexts(
-	file string, old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
-) (files []replacement, warnings []string) {
-	return findSiblings(context.Background(), file, old).localContexts(old, next, forClients)
 }
 
 // needEntry reports whether a cluster entry of k leads to a cluster of that name in another instance, or in

@@ -127,8 +127,8 @@ func (d damage) checkSecrets(cfg *config.Configuration) {
 
 // describe says that a file is not sent, and what to do.
 func (d damage) describe(path string) string {
-	return fmt.Sprintf("%s is damaged, so it is not sent, and the other hosts keep their copies: %v. "+
-		"Restore it, for example from one of them, and run this command again", path, d[path])
+	return fmt.Sprintf("%s is damaged, so it is not sent: %v. Restore it, for example from another host, and run this command again",
+		path, d[path])
 }
 
 // hasExpired reports whether text is a token or a certificate that has expired, or a kubeconfig with only such ones.

@@ -130,7 +130,7 @@ func TestThreeHostsHaveOneConfiguration(t *testing.T) {
 			name := filepath.Base(path)
 			same := content == own[filepath.Join(filepath.Dir(first.Config), name)]
 			if i > 0 && path != dir && same != slices.Contains([]string{"config.yaml", "prod.token", "gossip.key", "authority.crt", "kubeconfig",
-				"updates.json", "certificates"}, name) {
+				"certificates"}, name) {
 				t.Errorf("%s: the same as on the first host: %v", path, same)
 			}
 			if i > 0 && strings.Contains(content, own[first.AuthorityKey]) {
@@ -239,6 +239,8 @@ func TestAddRefusesAndChangesNothing(t *testing.T) {
 	single := must(newHost(t).run(t))
 	leaky := filepath.Join(h.Layout.Config, "leaky.yaml")
 	write(t, leaky, h.files(t)[first.Config]+fmt.Sprintf("webhook: {urlFile: %q}\n", first.AuthorityKey))
+	draft := filepath.Join(h.Layout.Config, "draft.yaml")
+	write(t, draft, h.files(t)[first.Config])
 	emptied := filepath.Join(h.Layout.Config, "emptied.yaml")
 	emptyFile := filepath.Join(h.Layout.Config, "webhook.url")
 	write(t, emptyFile, "\n")
@@ -258,7 +260,8 @@ func TestAddRefusesAndChangesNothing(t *testing.T) {
 		"kuberelay init --host=NAME":           {Name: "bastion-3", Config: single.Config},
 		"cannot read the configuration":        {Name: "bastion-3", Config: first.Config + ".missing"},
 		"never put into a bundle":              {Name: "bastion-3", Config: leaky},
-		"webhook.url is empty":                 {Name: "bastion-3", Config: emptied},
+		"webhook.url is damaged":               {Name: "bastion-3", Config: emptied},
+		"draft.yaml is a copy":                 {Name: "bastion-3", Config: draft},
 		"broken pipe":                          {Name: "bastion-3", Print: func([]byte) error { return errors.New("broken pipe") }},
 	} {
 		if o.Config == "" {

@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
 var threeHosts = []string{"bastion-1", "bastion-2", "bastion-3"}
@@ -33,6 +34,7 @@ const davesFile, jobsFile = "user-credentials/prod/dave.kubeconfig", "job.token"
 // path while it runs a command, and in a directory of its own otherwise.
 type installation struct {
 	t      *testing.T
+	api    *fakeapi.Server
 	config string
 	dir    string // the directory of config
 	parked string // has a directory for each host but the current one
@@ -44,7 +46,7 @@ type installation struct {
 
 func newInstallation(t *testing.T) *installation {
 	h, r := firstHost(t)
-	in := &installation{t: t, config: r.Config, dir: h.Layout.Config, parked: t.TempDir(), host: threeHosts[0], off: map[string]bool{}}
+	in := &installation{t: t, api: h.api, config: r.Config, dir: h.Layout.Config, parked: t.TempDir(), host: threeHosts[0], off: map[string]bool{}}
 	in.storeCredential(in.host, "first")
 	write(t, in.path(in.host, jobsFile), "first")
 	edit(t, r.Config, "\npolicies:", "- {name: job, tokenFile: "+in.path(in.host, jobsFile)+"}\n"+
@@ -52,7 +54,7 @@ func newInstallation(t *testing.T) *installation {
 	edit(t, r.Config, "\nclients:\n", `
 clients:
 - {name: job, match: [{uid: 4001}], grants: [{cluster: prod, credential: job, policy: read-only}]}
-- {name: "dave", match: [{uid: 4002}], grants: [{cluster: prod, credential: user.prod.dave, policy: read-only}]}
+- {name: "dave", match: [{certificate: {commonName: dave}}], grants: [{cluster: prod, credential: user.prod.dave, policy: read-only}]}
 `)
 	for _, name := range threeHosts[1:] {
 		in.replace(name, threeHosts[0])

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 )
 
 // JoinOptions say where to install a bundle.
@@ -41,6 +42,10 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		return r, err
 	}
 	r.Host = b.host()
+	b.Needs = slices.DeleteFunc(b.Needs, func(path string) bool {
+		name, _ := b.name(path)
+		return slices.Contains(b.Damaged, name) && !isNeededToJoin(name)
+	})
 	layout := Layout{Config: b.ConfigDirectory, Run: b.RunDirectory, Log: b.LogDirectory, State: b.StateDirectory}
 	switch {
 	case o.Dir != "":
@@ -92,6 +97,11 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		return r, err
 	}
 	r.Warnings = append(r.Warnings, cfg.AbsentUsers()...)
+	for _, name := range b.Damaged {
+		if !fileExists(in(name)) {
+			r.Warnings = append(r.Warnings, in(name)+" is missing, because the sender's copy is damaged: restore that, and update this host")
+		}
+	}
 	// Only a configuration that kuberelay init has written has the listener for this kubeconfig.
 	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && !fileExists(in(clientKubeconfig)) {
 		d.public(in(clientKubeconfig), forClients)
@@ -111,6 +121,9 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		saveRecord(layout.Config, layout.Owner, history.Record{}, b.firstRecord(layout.Config)))
 	return r, nil
 }
+
+// isNeededToJoin reports whether a new host cannot do without a file. One user's credential concerns only that user.
+func isNeededToJoin(name string) bool { return name != portsFile && !usercred.IsFile(name) }
 
 // unusableConfiguration explains why a bundle's configuration cannot be parsed.
 func unusableConfiguration(err error) error {

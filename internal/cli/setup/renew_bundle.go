@@ -211,7 +211,7 @@ func (r *renewal) nextConfiguration(ctx context.Context, b *bundle) (*config.Con
 
 // takeConfiguration replaces the configuration file, after the files that it names.
 func (r *renewal) takeConfiguration(text []byte) {
-	contexts, warnings := localContexts(r.Config, r.old, r.cfg, r.ForClients)
+	contexts, warnings := r.siblings.localContexts(r.old, r.cfg, r.ForClients)
 	r.files = append(r.files, contexts...)
 	r.Warnings = append(r.Warnings, warnings...)
 	if !bytes.Equal(r.text, text) {

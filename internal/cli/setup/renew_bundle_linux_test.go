@@ -34,7 +34,7 @@ func withStaging(t *testing.T, port int) (first Result, second Joined) {
 	second = must(join(t, bundleFor(t, first.Config, "bastion-2"), t.TempDir()))
 	write(t, filepath.Join(filepath.Dir(second.Config), "kubeconfig"), string(must(contextPerCluster(must(config.Load(second.Config))))))
 	dir := filepath.Dir(first.Config)
-	write(t, dir+"/staging.token", "of staging")
+	write(t, dir+"/staging.token", "of-staging")
 	write(t, dir+"/staging.kubeconfig", strings.ReplaceAll(string(must(os.ReadFile(first.Kubeconfig))), "prod", "staging"))
 	edit(t, first.Config, "\nclusters:\n", "\nclusters:\n- {name: staging, kubeconfig: {path: "+dir+"/staging.kubeconfig}}\n")
 	edit(t, first.Config, "\npolicies:", "- {name: staging, tokenFile: "+dir+"/staging.token}\n\npolicies:")
@@ -52,7 +52,7 @@ func TestABundleBringsMissingFilesAndOnRequestTheConfiguration(t *testing.T) {
 		before := filesIn(t, dir)
 		must(Renew(t.Context(), RenewOptions{Config: second.Config, Bundle: bytes.NewReader(newBundle(t, first.Config, "bastion-2")), WithConfig: withConfig, ForClients: contextPerCluster}))
 		after, token := filesIn(t, dir), must(os.Stat(dir+"/staging.token"))
-		if after[dir+"/staging.token"] != "of staging" || token.Mode() != 0o600 || *ownerOf(token) != *ownerOf(must(os.Stat(dir + "/prod.token"))) {
+		if after[dir+"/staging.token"] != "of-staging" || token.Mode() != 0o600 || *ownerOf(token) != *ownerOf(must(os.Stat(dir + "/prod.token"))) {
 			t.Errorf("the new token has mode %v and owner %v", token.Mode(), ownerOf(token))
 		}
 		if !strings.Contains(after[dir+"/staging.kubeconfig"], dir+"/staging.token") || after[dir+"/relay.key"] == "" {

@@ -60,6 +60,7 @@ func TestBothHostsFollowARotationOfTheClustersCA(t *testing.T) {
 			for _, file := range []string{first.Config, second.Config} {
 				editServer(t, file, func(s *api.Cluster) { s.CertificateAuthorityData, s.TLSServerName = c.stored, "127.0.0.1" })
 			}
+			renewSecond(t, first.Config, second.Config) // so that the second host's file is no later edit
 			h.api.Handle("GET /api/v1/namespaces/kube-system/configmaps/kube-root-ca.crt",
 				fakeapi.Text(200, fmt.Sprintf(`{"data":{"ca.crt":%q}}`, c.published)))
 			given := h.kubeconfigOf(t, api.AuthInfo{Token: "ann-canary"}, api.Cluster{CertificateAuthorityData: c.given})
@@ -153,7 +154,8 @@ func TestAKilledRenewalCanBeRepeated(t *testing.T) {
 	for renamed := 0; ; renamed++ {
 		before := filesIn(t, dir)
 		r := &renewal{Config: second.Config, Bundle: bytes.NewReader(bundle), dir: dir}
-		r.text, r.cfg, _ = readConfiguration(second.Config)
+		r.text, r.old, _ = readConfiguration(second.Config)
+		r.cfg = r.old
 		if err := r.fromBundle(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -75,7 +75,7 @@ func TestAnUpdateLeavesNoStartingClusterOfAnOverwrittenUser(t *testing.T) {
 	in := newInstallation(t)
 	in.copyKey(bastion1, bastion2)
 	in.addUser(bastion2, "unsent")
-	must(0, in.update(bastion1, false))
+	must(0, in.update(bastion1, true))
 	if starts := in.read(bastion2, startsFile); starts != "" {
 		t.Error(starts)
 	}

@@ -51,7 +51,7 @@ COMMAND
 
 # Log in to one host as ops, and use sudo there
 COMMAND bastion-2.example.org --sudo \
-  --ssh='ssh -T -o ConnectTimeout=15 -o ServerAliveInterval=15 -l ops'
+  --ssh='ssh -T -o ConnectTimeout=15 -o RemoteCommand=none -l ops'
 
 # After kuberelay renew --new-authority
 COMMAND --new-authority

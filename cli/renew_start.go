@@ -34,7 +34,7 @@ func useConfiguration(ctx context.Context, s streams, file string) error {
 		printWarnings(s, []string{"kuberelay is stopped, and only its service can tell whether it can read its secrets: start it"})
 		return nil
 	}
-	unseen, err := checkStartExceptPath(file)
+	unseen, err := checkStart(file)
 	if err == nil {
 		err = checkMachine(file)
 	}
@@ -48,16 +48,9 @@ func useConfiguration(ctx context.Context, s streams, file string) error {
 	return nil
 }
 
-// checkStart checks a configuration's files as a start does, and as the daemon's user. A reload accepts some
-// damaged files.
-func checkStart(file string) error {
-	_, err := checkStartExceptPath(file)
-	return err
-}
-
-// checkStartExceptPath implements [checkStart], and returns the plugins that are not in this command's PATH. They are
-// no error, because the PATH of the service differs from that of an SSH login or of sudo.
-func checkStartExceptPath(file string) (unseen []string, err error) {
+// checkStart checks a configuration's files as a start does, and as the daemon's user. It returns the plugins that are
+// not in this command's PATH. They are no error, because the PATH of the service differs from that of an SSH login.
+func checkStart(file string) (unseen []string, err error) {
 	err = daemonuser.Of(file).Do(func() error {
 		cfg, err := config.LoadLenient(file)
 		if err != nil {

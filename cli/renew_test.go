@@ -94,8 +94,5 @@ listeners: [{name: l, address: "127.0.0.1:0", mode: shared, identify: [uid], clu
 		if (err == nil) != mayStart || strings.Contains(string(warnings), "cloud-login") != mayStart {
 			t.Errorf("%s: %v, with the warnings %q", plugin, err, warnings)
 		}
-		if err := checkStart(file); (err == nil) != mayStart {
-			t.Errorf("%s, as the sender: %v", plugin, err)
-		}
 	}
 }

@@ -169,8 +169,10 @@ func (r *renewal) noteOwnFiles() {
 // has had, all of the bundle's files.
 func (r *renewal) noteTakenFiles() (hasAll bool) {
 	for _, f := range r.files { // such as a kubeconfig that has only got the bundle's CAs
-		if name := r.nameOf(f.path); r.own.Files[name] != nil {
-			r.own.Files[name] = r.own.Files[name].As(hashOfFile(f.path))
+		name := r.nameOf(f.path)
+		isSendersVersion := r.sent.Files[name] != nil && bytes.Equal(f.content, r.content[f.path])
+		if r.own.Files[name] != nil && !isSendersVersion {
+			r.own.Files[name] = r.own.Files[name].As(checksum(f.content))
 		}
 	}
 	hasAll = true

@@ -98,7 +98,7 @@ func TestABundleOfARestoredHost(t *testing.T) {
 	}{
 		"is refused":                     {refused: true},
 		"passes by force":                {change: func(b *bundle) { b.Force = true }},
-		"passes from an earlier release": {change: func(b *bundle) { b.Sender, b.Certificates = nil, nil }},
+		"passes from an earlier release": {change: func(b *bundle) { b.Sender, b.Certificates, b.Versions = nil, nil, nil }},
 		"passes once the history is deleted": {
 			prepare: func(in *installation) { must(0, os.Remove(in.path(bastion2, history.File))) },
 		},

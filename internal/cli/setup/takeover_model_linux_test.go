@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/cli/history"
 )
 
 // editedFiles are those that the property test changes, and on which the hosts have to agree.
@@ -71,6 +73,7 @@ func (o *randomOperator) checkBundle(sender, receiver string, before map[string]
 	for name, content := range o.contents(receiver) {
 		theirs, ours := from.files[name], to.files[name]
 		changed := content != before[name]
+		o.sent[theirs.version] = o.sent[theirs.version] || !theirs.damaged
 		switch {
 		case theirs.damaged && changed:
 			o.t.Fatalf("the damaged %s of %s has reached %s", name, sender, receiver)
@@ -79,8 +82,8 @@ func (o *randomOperator) checkBundle(sender, receiver string, before map[string]
 			continue
 		case changed && !force && !ours.damaged && !theirs.had[before[name]] && before[name] != "{}\n":
 			o.t.Fatalf("%s has lost its %s, which %s has never had:\n%s", receiver, name, sender, before[name])
-		case content != sent[name] && (force || ours.damaged || theirs.earlier[ours.version]):
-			o.t.Fatalf("%s keeps its %s for no reason", receiver, name)
+		case content != sent[name] && (force || ours.damaged || theirs.earlier[ours.version] && o.sent[ours.version]):
+			o.t.Fatalf("%s keeps its %s, although %s has had that:\n%s\n%s", receiver, name, sender, content, o.read(receiver, history.File))
 		case content != sent[name]:
 			o.seen["kept"]++
 			continue

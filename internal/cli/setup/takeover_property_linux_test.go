@@ -23,6 +23,7 @@ type randomOperator struct {
 	random  *rand.Rand
 	model   map[string]hostModel
 	edits   int
+	sent    map[int]bool // the edits that a bundle has had; a host does not record the others
 	backups []func() (host string)
 	users   []string
 	clock   time.Duration  // how far the sender's is ahead
@@ -34,7 +35,7 @@ func TestNoUpdateUndoesWhatItsSenderNeverHad(t *testing.T) {
 	for seed := range testenv.Size(6, longTakeoverSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			o := &randomOperator{installation: newInstallation(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), seen: seen}
-			o.model = map[string]hostModel{}
+			o.model, o.sent = map[string]hostModel{}, map[int]bool{0: true}
 			for _, host := range threeHosts {
 				o.model[host] = o.firstModel(host)
 			}
@@ -128,6 +129,10 @@ func (o *randomOperator) change(host string) {
 			o.removeUser(host, user)
 			o.model[host].removed[user] = true
 		default:
+			if authority.LacksKey(o.dirOf(host)) { // a program's user needs it
+				o.copyKey(o.keyHolder(), host)
+				defer os.Remove(o.path(host, authority.KeyFile))
+			}
 			o.users = append(o.users, fmt.Sprint("user-", len(o.users)))
 			o.addUser(host, o.users[len(o.users)-1])
 		}

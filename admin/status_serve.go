@@ -21,8 +21,8 @@ type ConfigStatus struct {
 	LastReload *ReloadStatus `json:"lastReload,omitempty"` // absent before the first reload
 	// ChangedAt is when a reload last changed Hash. Before the first, it is the file's time.
 	ChangedAt time.Time `json:"changedAt,omitzero"`
-	// EarlierFileHashes are the last 20 values that FileHash has had in this process, the oldest first.
-	EarlierFileHashes []string `json:"earlierFileHashes,omitempty"`
+	// FileVersions are the last 20 versions of the file that this process has loaded, the oldest first.
+	FileVersions []FileVersion `json:"fileVersions,omitempty"`
 	// HostFile is the path of host.yaml, if there is one.
 	HostFile string `json:"hostFile,omitempty"`
 	// NeedRestart are the fields whose change takes effect at the next restart.
@@ -31,6 +31,12 @@ type ConfigStatus struct {
 	Unsafe []string `json:"unsafe,omitempty"`
 	// KeptContexts are the kubeconfigs whose current context is not the one in use.
 	KeptContexts []KeptContext `json:"keptContexts,omitempty"`
+}
+
+// FileVersion is one content of the configuration file.
+type FileVersion struct {
+	FileHash string    `json:"fileHash"` // SHA-256 of the file, in hex
+	LoadedAt time.Time `json:"loadedAt"` // when it replaced the previous version
 }
 
 // KeptContext is a kubeconfig that the configuration names without a context, and whose current context has changed.

@@ -35,7 +35,7 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 		return o
 	}
 	if lacksCAKey(file) {
-		o.warnings = []string{"this host lacks the CA key, so the change reaches no other host, and updates fail while the hosts differ. " +
+		o.warnings = []string{"this host lacks the CA key, so the change reaches no other host, and later updates exit with 1 while this host keeps it. " +
 			"Make the change on " + setup.ProbableKeyHolder(cfg.Host, peers)}
 		o.steps = []string{"First make the same change on the host with the CA key."}
 		return o

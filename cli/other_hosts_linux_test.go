@@ -56,7 +56,7 @@ func TestAChangeOnAJoinedHostWarns(t *testing.T) {
 	first.expect(0, "Added", "clusters add staging --grants-like=prod "+emptyCluster(t, "staging"))
 	update := func() { second.expect(0, "Renewed", "renew --with-config "+first.bundleFor(second)) }
 	update()
-	warning := "warning: .*next update overwrites it. .*with the CA key, probably " + first.address
+	warning := "warning: .*while this host keeps it. .*with the CA key, probably " + first.address
 	wantNone(t, second.expect(0, warning+"(?s).*on one of those.*kuberelay revoke alice.*1. First make the same change", "users remove alice"), "hosts update")
 	wantNone(t, second.expect(0, warning, "clusters remove staging"), "hosts update")
 
@@ -67,7 +67,7 @@ func TestAChangeOnAJoinedHostWarns(t *testing.T) {
 	for _, command := range []string{
 		"users add bob --cluster=prod", "clusters add next " + emptyCluster(t, "next"), "clusters add staging --replace " + emptyCluster(t, "rebuilt"),
 	} {
-		wantNone(t, first.expect(0, "warning: .*next update overwrites it", command), "hosts update")
+		wantNone(t, first.expect(0, "warning: .*while this host keeps it", command), "hosts update")
 	}
 }
 

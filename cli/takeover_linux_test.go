@@ -61,7 +61,41 @@ func TestADamagedRecordOfStartingClustersIsNotSent(t *testing.T) {
 	m := newTeam(t)
 	write(t, m.path("start-clusters.json"), `{"ci": "prod",}`)
 	m.expect(0, "warning: .*start-clusters.json.*restore the file from another host", "check")
-	wantNone(t, m.update(1, "start-clusters.json.*restore the file from another host", ""), "Sending")
+	m.update(1, "(?s): updated.*start-clusters.json is damaged", "")
+	wantNoFile(t, m.second.path("start-clusters.json"))
+	m.expect(1, "start-clusters.json.*restore the file from another host", "hosts add --replace "+m.second.address)
+}
+
+func TestAHostThatKeepsItsEditSaysWhomItStillServes(t *testing.T) {
+	m := newTeam(t)
+	m.expect(0, "Added", "users add ci --auth=token"+m.writing("ci"))
+	m.update(0, ": updated", "")
+	write(t, m.second.path("config.yaml"), read(t, m.second.path("config.yaml"))+"# stray\n")
+	m.expect(0, "Removed", "users remove ci")
+	wantNone(t, m.update(1, "(?s)has reloaded.*: partly updated.*config.yaml\nOnly that host still serves: ci\n.*--force "+m.second.address+" --ssh=", ""),
+		"kuberelay kept")
+	m.want("ci", 401, 200)
+	m.update(0, "This host agrees", "--force "+m.second.address)
+	m.want("ci", 401, 401)
+}
+
+func TestAFileThatBothProcessesHaveLoadedIsNoEdit(t *testing.T) {
+	m := newTeam(t)
+	m.update(0, ": updated", "")
+	original := read(t, m.path("config.yaml"))
+	load := func(h teamHost, comment string) {
+		write(t, h.path("config.yaml"), original+comment)
+		h.expect(0, "Reloaded", "reload")
+	}
+	load(m.teamHost, "# deployed\n")
+	load(m.second, "# deployed\n")
+	load(m.teamHost, "# edited\n")
+	m.update(0, ": updated", "")
+
+	load(m.teamHost, "# deployed again\n")
+	load(m.second, "# deployed again\n")
+	load(m.second, "# edited\n") // which undoes the deployment
+	m.update(1, ": partly updated", "")
 }
 
 func TestALaterKubeconfigStartsWhereTheLastOneDid(t *testing.T) {

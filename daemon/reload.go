@@ -41,18 +41,19 @@ func newReloader(b *base, h *host, e *enforce.Enforcer, f factories) *reloader {
 	r := &reloader{base: b, factories: f, host: h, enforcer: e}
 	r.mu = lock.New("a reload", reloadTimeout, b.pulse.Of(stuckReload).Beat("a reload in progress"))
 	hash := cmp.Or(b.initial.FileHash, hashFile(b.options.ConfigFile))
-	r.state.Store(&reloadState{loaded: time.Now(), hash: hash})
+	now := time.Now()
+	r.state.Store(&reloadState{loaded: now, hash: hash, versions: []admin.FileVersion{{FileHash: hash, LoadedAt: now}}})
 	return r
 }
 
 // reloadState describes the configuration file in force, and the last attempt to replace it. It is
 // immutable.
 type reloadState struct {
-	hash    string   // of the file in force
-	earlier []string // the hashes of the files before it, the oldest first
-	loaded  time.Time
-	at      time.Time // of the last attempt; zero if there was none
-	err     error     // why it was rejected
+	hash     string              // of the file in force
+	versions []admin.FileVersion // the last one is in force
+	loaded   time.Time
+	at       time.Time // of the last attempt; zero if there was none
+	err      error     // why it was rejected
 
 	change admin.Change // the last reload that has changed something
 }
@@ -67,8 +68,8 @@ var (
 // a directory that hangs, which take 12 s each.
 const reloadTimeout = 25 * time.Second
 
-// maxEarlierHashes bounds [admin.ConfigStatus.EarlierFileHashes].
-const maxEarlierHashes = 20
+// maxFileVersions bounds [admin.ConfigStatus.FileVersions].
+const maxFileVersions = 20
 
 // reloadAndAudit implements [Daemon.Reload].
 func (r *reloader) reloadAndAudit(ctx context.Context) (changed []string, err error) {
@@ -247,7 +248,8 @@ func (r *reloader) noteReload(hash string, err error) {
 	state.at = now
 	state.err = err
 	if err == nil && hash != state.hash {
-		state.earlier = slices.Concat(state.earlier[max(0, len(state.earlier)-maxEarlierHashes+1):], []string{state.hash})
+		earlier := state.versions[max(0, len(state.versions)-maxFileVersions+1):]
+		state.versions = append(slices.Clip(earlier), admin.FileVersion{FileHash: hash, LoadedAt: now})
 	}
 	if err == nil {
 		state.hash = hash

@@ -214,7 +214,7 @@ func (r *statusReporter) failing(c *admin.ClusterStatus) bool {
 }
 
 func (r *reloadState) status(file, hash string) *admin.ConfigStatus {
-	s := &admin.ConfigStatus{File: file, Hash: hash, FileHash: r.hash, EarlierFileHashes: r.earlier, LoadedAt: r.loaded}
+	s := &admin.ConfigStatus{File: file, Hash: hash, FileHash: r.hash, FileVersions: r.versions, LoadedAt: r.loaded}
 	if r.at.IsZero() {
 		return s
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -23,6 +24,9 @@ type Record struct {
 	Position
 	// Versions is nil until the host exchanges a bundle with a host that records them. v0.15.0 drops them.
 	Versions *Versions `json:"versions,omitempty"`
+	// Loaded identifies the last version of the configuration that is noted of those that the host's process has loaded.
+	// It is only compared for equality.
+	Loaded time.Time `json:"loaded,omitzero"`
 }
 
 // WithHistory returns the record of a sender with the given history. A new update includes what the host has taken

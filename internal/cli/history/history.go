@@ -104,9 +104,15 @@ type State struct {
 	Position
 }
 
+// IsUnchanged reports whether the host has exactly the files of its last update.
+func (s State) IsUnchanged() bool {
+	last := len(s.History) - 1
+	return last >= 0 && s.History[last].ID == nextID(s.History[:last].Last().ID, s.Digest)
+}
+
 // Next returns the history that a host sends with its files. It has a further update if they have changed.
 func (s State) Next() History {
-	if last := len(s.History) - 1; last >= 0 && s.History[last].ID == nextID(s.History[:last].Last().ID, s.Digest) {
+	if s.IsUnchanged() {
 		return s.History
 	}
 	return s.History.with(s.Digest)

@@ -40,19 +40,6 @@ func (l Log) With(hash string) Log {
 	return append(slices.Clip(l), Version{ID: nextID(l.Last().ID, hash), Hash: hash, Time: now()})
 }
 
-// WithLoaded adds the contents that a process has loaded since the last one that is in the log. hashes has the oldest
-// first.
-func (l Log) WithLoaded(hashes []string) Log {
-	first := len(hashes)
-	for first > 0 && !l.HasContent(hashes[first-1]) {
-		first--
-	}
-	for _, hash := range hashes[first:] {
-		l = l.With(hash)
-	}
-	return l
-}
-
 // As returns the log of a file whose content has changed without an edit, so that it stays the same version. A host
 // with other directories has other paths in its files, and a sender that cannot write has no version for its content.
 func (l Log) As(hash string) Log {
@@ -91,6 +78,12 @@ func (l Log) Includes(other Log) bool {
 	}
 	inOwn, inOther := l.ancestor(other)
 	return inOther == len(other)-1 || l[max(inOwn, 0):].HasContent(other.Last().Hash)
+}
+
+// IsRelatedTo reports whether both logs have a version in common, apart from the first one of a record.
+func (l Log) IsRelatedTo(other Log) bool {
+	inOwn, _ := l.ancestor(other)
+	return inOwn >= 0 && l[inOwn].ID != ""
 }
 
 // Merge returns the log of a file that has the sender's content now. It keeps the receiver's own latest versions,

@@ -66,11 +66,9 @@ func TestAReceiverRemembersItsOwnVersions(t *testing.T) {
 	}
 }
 
-func TestOnlyLaterLoadedFilesAreAdded(t *testing.T) {
-	for loaded, want := range map[string]string{"": "ab", "abxy": "abxy", "xy": "abxy", "xab": "ab", "a": "ab"} {
-		if got := contentsOf(logOf("ab").WithLoaded(strings.Split(loaded, ""))); got != want {
-			t.Errorf("%s: %s, want %s", loaded, got, want)
-		}
+func TestAllFirstVersionsAreUnrelated(t *testing.T) {
+	if logOf("ab").IsRelatedTo(logOf("ac")) || logOf("ab").IsRelatedTo(nil) || !logOf("abc").IsRelatedTo(logOf("abd")) {
+		t.Error("only logs with a later version in common are related")
 	}
 }
 

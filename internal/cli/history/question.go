@@ -50,7 +50,7 @@ type Kept struct {
 	Files []string `json:"files,omitempty"`
 	// Peers are entries of its list of hosts.
 	Peers []config.HostPeer `json:"peers,omitempty"`
-	// Clients are in its configuration, and not in the bundle's.
+	// Clients are in its configuration, and the bundle's lacks them or identifies them in another way.
 	Clients []string `json:"clients,omitempty"`
 }
 
@@ -65,7 +65,7 @@ func FindKept(output []byte) (_ Kept, found bool) {
 	return findLine(output, keptPrefix, func(k Kept) bool { return !k.IsEmpty() })
 }
 
-// Describe lists what is kept, in indented lines that are safe for a terminal.
+// Describe lists what is kept, in lines that are safe for a terminal.
 func (k Kept) Describe() string {
 	var lines []string
 	for _, path := range k.Files {
@@ -74,12 +74,12 @@ func (k Kept) Describe() string {
 	for _, p := range k.Peers {
 		lines = append(lines, fmt.Sprintf("the host %s at %s in its list of peers", p.Name, p.Address))
 	}
-	if len(k.Clients) > 0 {
-		lines = append(lines, "so only that host still serves: "+strings.Join(k.Clients, ", "))
-	}
 	var b strings.Builder
 	for _, line := range lines {
 		b.WriteString("  " + message.OneLine(line) + "\n")
+	}
+	if len(k.Clients) > 0 {
+		b.WriteString("Only that host still serves: " + message.OneLine(strings.Join(k.Clients, ", ")) + "\n")
 	}
 	return b.String()
 }

@@ -147,7 +147,8 @@ func (u *Update) refusal(own history.State, ahead []history.Reply) error {
 	} else {
 		fmt.Fprintf(&b, "Otherwise, take over on one of them that you trust. %s\n"+
 			"Repeat there what you have changed here, and run there: kuberelay hosts update%s\n"+
-			"To undo their updates on purpose, add --force here.\n", getKey, flags)
+			"If this host then keeps its own changes, overwrite it from there: kuberelay hosts update --force %s%s\n"+
+			"To undo their updates on purpose, add --force here.\n", getKey, flags, message.ShellWord(u.Own.Name), u.ConfigFlag)
 	}
 	b.WriteString("See docs/changes.md#if-an-update-is-refused")
 	return errors.New(b.String())

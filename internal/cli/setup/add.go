@@ -106,7 +106,7 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, err
 	}
 	saved, _ := history.Read(b.ConfigDirectory) // addHistory warns
-	r.Warnings = append(r.Warnings, b.addHistory(files, loadedHashes(siblings.running, o.Config))...)
+	r.Warnings = append(r.Warnings, b.addHistory(files, siblings.running)...)
 	encoded, err := b.encode()
 	if err == nil {
 		err = o.Print(encoded)

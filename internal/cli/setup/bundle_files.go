@@ -129,7 +129,7 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d d
 		withKeys = append(withKeys, c.keyFile)
 	}
 	needsKey := filestate.NewSet(withKeys)
-	renewable := renewableFiles(b.ConfigDirectory, cfg)
+	unsendable := d.unsendable(b.ConfigDirectory, cfg)
 	for _, path := range bundledPaths(b.ConfigDirectory, cfg) {
 		name, inside := b.name(path)
 		if added[path] {
@@ -140,7 +140,7 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d d
 			b.Needs = append(b.Needs, path)
 			continue
 		}
-		if d[path] != nil || d.hasAny(renewable[path]) { // a certificate must not meet another one's key
+		if unsendable[path] {
 			b.leaveOut(name)
 			continue
 		}

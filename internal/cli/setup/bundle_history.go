@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 )
@@ -69,13 +70,13 @@ func readRecord(dir string) (_ history.Record, warnings []string) {
 }
 
 // addHistory records the bundle's files as an update of this host, and adds the record to the bundle. If it cannot
-// write, it adds the saved one: receivers that had the new one would refuse this host's next update. loaded is as for
-// [history.Log.WithLoaded].
-func (b *bundle) addHistory(f hostFiles, loaded []string) (warnings []string) {
+// write, it adds the saved one: receivers that had the new one would refuse this host's next update. running may be nil.
+func (b *bundle) addHistory(f hostFiles, running *admin.ConfigStatus) (warnings []string) {
 	saved, damaged := readRecord(b.ConfigDirectory)
 	digest := b.digest(f.cfg)
-	next := saved.WithHistory(history.State{Digest: digest, Position: saved.Position}.Next())
-	next.Versions = b.notedVersions(saved.Versions, f.cfg, loaded)
+	notes := newVersionNotes(saved, b.Config.Name, loadedVersions(running, f.path))
+	b.noteVersions(notes, f.cfg)
+	next := notes.record(saved.Position).WithHistory(history.State{Digest: digest, Position: saved.Position}.Next())
 	if warnings = saveRecord(b.ConfigDirectory, secretsOwner(f.path, f.cfg), saved, next); warnings != nil {
 		next = history.Record{Position: saved.Position, Versions: unsavedVersions(saved.Versions, next.Versions)}
 	}

@@ -54,8 +54,12 @@ func (r *renewal) prepareTakeover(b *bundle) {
 // takePeers replaces the peers in the host file, except those that the sender has never had. It keeps no host that is
 // known to be removed, because that must get no secrets after a takeover.
 func (r *renewal) takePeers(b *bundle) {
+	known := admin.Status{RemovedHosts: r.RemovedHosts}
 	peers := b.host().Peers
-	for _, own := range hostupdate.Targets(r.old.Host, admin.Status{RemovedHosts: r.RemovedHosts}) {
+	if !b.Report { // nobody has asked this host for removals, and the bundle may be old
+		peers = hostupdate.Targets(b.host(), known)
+	}
+	for _, own := range hostupdate.Targets(r.old.Host, known) {
 		isReplaced := slices.ContainsFunc(peers, func(p config.HostPeer) bool { return p.Address == own.Address })
 		if isReplaced || r.overwrite || r.sent.Hosts[own.Name].Includes(r.own.Hosts[own.Name]) {
 			continue

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
@@ -14,11 +15,25 @@ import (
 // versionNotes adds a host's present files and peers to its [history.Versions].
 type versionNotes struct {
 	*history.Versions
-	first bool // the host has recorded no versions yet
+	first  bool      // the host has recorded no versions yet
+	loaded time.Time // see [history.Record]
 }
 
-func newVersionNotes(saved *history.Versions) versionNotes {
-	return versionNotes{saved.Clone(), saved == nil}
+// newVersionNotes notes the versions of the configuration file that the host's process has loaded since the record was
+// saved. A deployment tool may have given them to other hosts too. name is that of the file's log.
+func newVersionNotes(saved history.Record, name string, loaded []admin.FileVersion) versionNotes {
+	n := versionNotes{saved.Versions.Clone(), saved.Versions == nil, saved.Loaded}
+	last := slices.IndexFunc(loaded, func(v admin.FileVersion) bool { return v.LoadedAt.Equal(saved.Loaded) })
+	for _, v := range loaded[last+1:] {
+		n.note(n.Files, name, v.FileHash)
+		n.loaded = v.LoadedAt
+	}
+	return n
+}
+
+// record returns the record with these notes.
+func (n versionNotes) record(p history.Position) history.Record {
+	return history.Record{Position: p, Versions: n.Versions, Loaded: n.loaded}
 }
 
 func (n versionNotes) note(logs history.Logs, name, hash string) {
@@ -47,13 +62,8 @@ func hashOfFile(path string) string {
 	return checksum(contentOf(path))
 }
 
-// notedVersions returns the saved versions, with those of the bundle's files and hosts. loaded is as for
-// [history.Log.WithLoaded].
-func (b *bundle) notedVersions(saved *history.Versions, cfg *config.Configuration, loaded []string) *history.Versions {
-	n := newVersionNotes(saved)
-	if !n.first {
-		n.Files[b.Config.Name] = n.Files[b.Config.Name].WithLoaded(loaded)
-	}
+// noteVersions notes the versions of the bundle's files and hosts.
+func (b *bundle) noteVersions(n versionNotes, cfg *config.Configuration) {
 	n.note(n.Files, b.Config.Name, checksum(b.Config.Content))
 	routine := routineFiles(b.ConfigDirectory, cfg)
 	renewable := renewableFiles(b.ConfigDirectory, cfg)
@@ -75,7 +85,6 @@ func (b *bundle) notedVersions(saved *history.Versions, cfg *config.Configuratio
 	}
 	n.noteHosts(cfg.Host)
 	n.Hosts[b.Name] = n.Hosts[b.Name].With(checksum([]byte(b.Address)))
-	return n.Versions
 }
 
 // unsavedVersions returns what a sender sends in place of the noted versions, if it cannot save them. Receivers that
@@ -90,17 +99,15 @@ func unsavedVersions(saved, noted *history.Versions) *history.Versions {
 	return sent
 }
 
-// loadedHashes returns the hashes of the versions of a configuration file that a process has loaded, the oldest first.
-// running may be nil.
-func loadedHashes(running *admin.ConfigStatus, configPath string) []string {
+// loadedVersions returns the versions of a configuration file that a process has loaded. running may be nil.
+func loadedVersions(running *admin.ConfigStatus, configPath string) []admin.FileVersion {
 	if running == nil || !filestate.SameFile(running.File, configPath) {
 		return nil
 	}
-	return append(slices.Clone(running.EarlierFileHashes), running.FileHash)
+	return running.FileVersions
 }
 
-// noteReplaced records the versions of the configuration file that a command has replaced. A deployment tool may have
-// given one of them to other hosts too, which would keep it if this host did not know it.
+// noteReplaced records the version of the configuration file that a command has replaced: see [newVersionNotes].
 func (e *configEdit) noteReplaced() {
 	old := checksum(e.oldText)
 	if hashOfFile(e.path) == old {
@@ -111,8 +118,7 @@ func (e *configEdit) noteReplaced() {
 	if saved.Versions == nil || saved.Versions.Files[name] == nil {
 		return
 	}
-	next := saved
-	next.Versions = saved.Versions.Clone()
-	next.Versions.Files[name] = next.Versions.Files[name].WithLoaded(loadedHashes(e.siblings.running, e.path)).With(old)
-	_ = saveRecord(e.dir, e.disk.owner, saved, next) // at worst, such a host keeps its file, and says so
+	n := newVersionNotes(saved, name, loadedVersions(e.siblings.running, e.path))
+	n.note(n.Files, name, old)
+	_ = saveRecord(e.dir, e.disk.owner, saved, n.record(saved.Position)) // at worst, another host keeps its file, and says so
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -96,6 +97,9 @@ func (d damage) checkSecrets(cfg *config.Configuration) {
 		cas, files := filesOfCredential(c)
 		unreadable := func(path string) bool { return fileperm.ReadableSecret(path) != nil }
 		if len(files) > 0 && !d.hasAny(cas) && !d.hasAny(files) && !slices.ContainsFunc(c.Files(), unreadable) {
+			if c.Kubeconfig != nil && len(files) > 1 {
+				files = files[1:] // the kubeconfig is whole, since it names them, and may have an edit
+			}
 			d.add(open(), files...)
 		}
 	}
@@ -125,10 +129,32 @@ func (d damage) checkSecrets(cfg *config.Configuration) {
 	}
 }
 
+// unsendable returns the damaged files, and the others of their credentials and clusters: a certificate must not meet
+// another one's key, nor a token another cluster.
+func (d damage) unsendable(dir string, cfg *config.Configuration) map[string]bool {
+	paths := slices.Collect(maps.Keys(d))
+	addAll := func(files ...string) {
+		if d.hasAny(files) {
+			paths = append(paths, files...)
+		}
+	}
+	for _, c := range cfg.Credentials {
+		_, files := filesOfCredential(c)
+		addAll(files...)
+	}
+	for i := range cfg.Clusters {
+		_, files := filesOfCredential(auth.CredentialConfig{Kubeconfig: &cfg.Clusters[i].Kubeconfig})
+		if _, token := clusterFiles(dir, entryName(&cfg.Clusters[i])); isCredentialsToken(cfg, token) {
+			files = append(files, token)
+		}
+		addAll(files...)
+	}
+	return setOf(paths)
+}
+
 // describe says that a file is not sent, and what to do.
 func (d damage) describe(path string) string {
-	return fmt.Sprintf("%s is damaged, so it is not sent: %v. Restore it, for example from another host, and run this command again",
-		path, d[path])
+	return fmt.Sprintf("%s is damaged, so it is not sent: %v. Restore it, for example from another host", path, d[path])
 }
 
 // hasExpired reports whether text is a token or a certificate that has expired, or a kubeconfig with only such ones.

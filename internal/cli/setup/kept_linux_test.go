@@ -3,17 +3,15 @@ package setup
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd/api"
+
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -23,6 +21,11 @@ func (in *installation) bundleFor2() []byte { return newBundle(in.t, in.on(basti
 // renew2 is kuberelay renew on the second host, without --with-config.
 func (in *installation) renew2(bundle []byte) (Renewed, error) {
 	return Renew(in.t.Context(), RenewOptions{Config: in.on(bastion2), Bundle: bytes.NewReader(bundle)})
+}
+
+// forgetVersions makes a host's record one that v0.15.0 writes.
+func (in *installation) forgetVersions(host string) {
+	write(in.t, in.path(host, history.File), string(history.Record{Position: must(history.Read(in.path(host, ""))).Position}.Encode()))
 }
 
 func TestAHostKeepsItsEditAndTakesTheRest(t *testing.T) {
@@ -77,6 +80,21 @@ func TestARemovalOnTheReceiverBringsNoSecretBack(t *testing.T) {
 	}
 }
 
+func TestAKeptConfigurationGetsNothingOfAnotherUserOrCluster(t *testing.T) {
+	in := newInstallation(t)
+	in.comment(bastion2, "config.yaml", "stray")
+	before := in.read(bastion2, davesFile) + in.read(bastion2, "prod.kubeconfig") + in.read(bastion2, "prod.token")
+	edit(t, in.on(bastion1), "commonName: dave", "commonName: another-dave")
+	in.storeCredential(bastion1, "of-another-dave")
+	editServer(t, in.config, func(s *api.Cluster) { s.CertificateAuthorityData = pki.NewAuthority("other").PEM })
+	write(t, in.path(bastion1, "prod.token"), accountToken("other", Lifetime))
+	r := must(in.install(bastion2, in.bundleFor2()))
+	after := in.read(bastion2, davesFile) + in.read(bastion2, "prod.kubeconfig") + in.read(bastion2, "prod.token")
+	if after != before || !slices.Equal(r.Kept.Clients, []string{"dave"}) || !mentions(r.Kept.Files, "prod.kubeconfig") {
+		t.Errorf("%q", r)
+	}
+}
+
 func TestABundleByHandKeepsAStoredCredential(t *testing.T) {
 	in := newInstallation(t)
 	in.storeCredential(bastion2, "only-here")
@@ -120,6 +138,16 @@ func TestWhoseCopyOfAJobsTokenStays(t *testing.T) {
 	}
 }
 
+func TestALeftoverFileDoesNotStayInPlaceOfANewToken(t *testing.T) {
+	in := newInstallation(t)
+	write(t, in.path(bastion1, "new.token"), "new")
+	write(t, in.path(bastion2, "new.token"), "left-over")
+	edit(t, in.config, jobsFile, "new.token")
+	if err := in.update(bastion1, false); err != nil || in.read(bastion2, "new.token") != "new" {
+		t.Error(err)
+	}
+}
+
 func TestACertificateStaysWithItsKey(t *testing.T) {
 	in := newInstallation(t)
 	issue := func(host string) (key string) {
@@ -151,15 +179,19 @@ func TestAClustersTokenIsNoEdit(t *testing.T) {
 		own             string
 		kept            bool
 	}{
-		"another account":                {own: accountToken("2", Lifetime)},
-		"beside an edited kubeconfig":    {editsKubeconfig: true, own: accountToken("1", time.Hour)},
-		"the cluster was replaced there": {editsKubeconfig: true, own: accountToken("2", time.Hour), kept: true},
+		"another account":                 {own: accountToken("2", Lifetime)},
+		"beside an edited kubeconfig":     {editsKubeconfig: true, own: accountToken("1", time.Hour)},
+		"an empty one beside that":        {editsKubeconfig: true},
+		"a recreated account beside that": {editsKubeconfig: true, own: accountToken("2", time.Hour)},
+		"the cluster was replaced there":  {editsKubeconfig: true, own: accountToken("2", time.Hour), kept: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := newInstallation(t)
 			write(t, in.path(bastion1, "prod.token"), accountToken("1", Lifetime))
 			write(t, in.path(bastion2, "prod.token"), c.own)
-			if c.editsKubeconfig {
+			if c.kept {
+				editServer(t, in.on(bastion2), func(s *api.Cluster) { s.CertificateAuthorityData = pki.NewAuthority("other").PEM })
+			} else if c.editsKubeconfig {
 				in.comment(bastion2, "prod.kubeconfig", "own")
 			}
 			err := in.update(bastion1, false)
@@ -167,75 +199,6 @@ func TestAClustersTokenIsNoEdit(t *testing.T) {
 				t.Error(err)
 			}
 		})
-	}
-}
-
-func TestATokenThatTheClusterRefusesStopsNoUpdate(t *testing.T) {
-	in := newInstallation(t)
-	good := in.read(bastion2, "prod.token")
-	in.api.Handle("GET /api", fakeapi.Text(401, ""))
-	write(t, in.path(bastion1, "prod.token"), good[:len(good)/2])
-	in.addUser(bastion1, "ci")
-	r := must(in.install(bastion2, in.bundleFor2()))
-	if !mentions(r.Failures, "prod.token is kept") || in.read(bastion2, "prod.token") != good || !in.hasUser(bastion2, "ci") {
-		t.Errorf("%q", r)
-	}
-}
-
-func TestDamageIsLeftOutAndRepaired(t *testing.T) {
-	for _, name := range []string{davesFile, "prod.kubeconfig", "gossip.key", "issuer.crt", portsFile, startsFile} {
-		t.Run(name, func(t *testing.T) {
-			in := newInstallation(t)
-			in.addUser(bastion1, "ci")
-			write(t, in.path(bastion1, portsFile), `{"8002": "staging"}`)
-			write(t, in.path(bastion1, "issuer.crt"), string(pki.NewAuthority("issuer").PEM))
-			edit(t, in.config, "\npolicies:", "\nissuers: [{name: i, url: https://i.example.org, audience: k, caFile: "+
-				in.path(bastion1, "issuer.crt")+"}]\npolicies:")
-			must(0, in.update(bastion1, false))
-			good := in.read(bastion1, name)
-
-			in.cutShort(bastion1, name)
-			in.comment(bastion1, "config.yaml", "the rest")
-			err := in.update(bastion1, false)
-			if !mentions(err, name+" is damaged") || in.read(bastion2, name) != good || !mentions(in.read(bastion2, "config.yaml"), "the rest") {
-				t.Errorf("on the sender: %v", err)
-			}
-			write(t, in.path(bastion1, name), good)
-			in.cutShort(bastion2, name)
-			if err := in.update(bastion1, false); err != nil || in.read(bastion2, name) != good {
-				t.Errorf("on the receiver: %v", err)
-			}
-		})
-	}
-}
-
-func TestAWrongModeIsNoDamage(t *testing.T) {
-	in := newInstallation(t)
-	in.storeCredential(bastion2, "only-here")
-	must(0, os.Chmod(in.path(bastion2, davesFile), 0o644))
-	if err := in.update(bastion1, false); !mentions(err, davesFile) || !mentions(in.read(bastion2, davesFile), "only-here") {
-		t.Error(err)
-	}
-}
-
-func TestAHostJoinsWithoutOneUsersDamagedCredential(t *testing.T) {
-	in := newInstallation(t)
-	in.cutShort(bastion1, davesFile)
-	bundle, added, err := add(t, AddOptions{Config: in.on(bastion1), Name: "127.0.0.4"})
-	if err != nil || !mentions(added.LeftOut, davesFile) || mentions(added.Warnings, davesFile) {
-		t.Fatalf("%v, %v", added, err)
-	}
-	if joined, err := join(t, bundle, t.TempDir()); err != nil || !mentions(joined.Warnings, davesFile+" is missing") {
-		t.Error(joined.Warnings, err)
-	}
-}
-
-func TestAHostOfV015GetsNoBundleThatDeletesItsStartingClusters(t *testing.T) {
-	in := newInstallation(t)
-	write(t, in.path(bastion1, startsFile), "{")
-	running := loneProcess(hashOfFile(in.on(bastion1))).status()
-	if _, err := (Sender{in.config}).Bundle(t.Context(), running, hostupdate.Receiver{Name: bastion2}); !mentions(err, startsFile) {
-		t.Error(err)
 	}
 }
 
@@ -258,75 +221,14 @@ func TestAHostKeepsAPeerThatTheSenderHasNeverHad(t *testing.T) {
 	}
 }
 
-func TestAConfigurationThatAToolHasDeployedToBothIsNoEdit(t *testing.T) {
+func TestAnOldBundleListsNoRemovedHostAgain(t *testing.T) {
 	in := newInstallation(t)
-	for _, host := range threeHosts {
-		in.comment(host, "config.yaml", "deployed")
-	}
-	in.addUser(bastion1, "ci")
-	if err := in.update(bastion1, false); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestTheFirstUpdateAfterAnUpgradeOverwrites(t *testing.T) {
-	in := newInstallation(t)
-	for _, host := range threeHosts { // as v0.15.0 writes it
-		write(t, in.path(host, history.File), string(history.Record{Position: must(history.Read(in.path(host, ""))).Position}.Encode()))
-	}
-	for i, wantKept := range []bool{false, true} {
-		in.comment(bastion2, "config.yaml", fmt.Sprint("edit ", i))
-		if err := in.update(bastion1, false); (err != nil) != wantKept || strings.Contains(in.read(bastion2, "config.yaml"), "# edit") != wantKept {
-			t.Errorf("update %d: %v", i, err)
-		}
-	}
-	fromV015 := changeBundle(in.bundleFor2(), func(b *bundle) { b.Versions = nil })
-	if r := must(in.install(bastion2, fromV015)); !r.Kept.IsEmpty() || must(history.Read(in.dir)).Versions != nil {
-		t.Errorf("a bundle of v0.15.0 does not overwrite, or the host's versions outlast it: %q", r)
-	}
-}
-
-func TestAWrongClockTakesNoHostDown(t *testing.T) {
-	for _, offset := range []time.Duration{2 * time.Hour, -2 * Lifetime} {
-		in := newInstallation(t)
-		in.addUser(bastion1, "ci")
-		r := must(in.install(bastion2, in.withClock(bastion1, in.bundleFor2(), offset)))
-		if !in.hasValidCertificate(bastion2) || !in.hasUser(bastion2, "ci") || !mentions(r.Failures, "correct the clock") {
-			t.Errorf("%v: %q", offset, r)
-		}
-	}
-}
-
-func TestACorrectedClockBlocksNoUpdate(t *testing.T) {
-	in := newInstallation(t)
-	must(in.install(bastion2, in.withClock(bastion1, in.bundleFor2(), 45*time.Minute)))
-	ahead := in.read(bastion2, "tls.crt")
-	if err := in.update(bastion1, false); err != nil || in.read(bastion2, "tls.crt") != ahead {
-		t.Errorf("without changes: %v", err)
-	}
-	in.addUser(bastion1, "ci")
-	if err := in.update(bastion1, false); err != nil || in.read(bastion2, "tls.crt") == ahead {
-		t.Errorf("with a change: %v", err)
-	}
-}
-
-func TestTheCostOfAnUpdateIsLinear(t *testing.T) {
-	cost := func(credentials int) (allocations float64, size int) {
-		in := newInstallation(t)
-		var entries strings.Builder
-		for i := range credentials {
-			pair := must(must(authority.New()).Client("job", time.Hour))
-			path := in.path(bastion1, fmt.Sprintf("job-%03d.pem", i))
-			write(t, path, string(pair.Certificate)+string(pair.Key))
-			fmt.Fprintf(&entries, "- {name: job-%d, clientCertificate: {certFile: %s, keyFile: %[2]s}}\n", i, path)
-		}
-		edit(t, in.config, "- {name: job,", entries.String()+"- {name: job,")
-		allocations = testing.AllocsPerRun(1, func() { must(0, in.update(bastion1, false, bastion2)) })
-		return allocations, len(in.read(bastion2, history.File))
-	}
-	fewAllocations, fewBytes := cost(25)
-	manyAllocations, manyBytes := cost(200)
-	if manyAllocations > 8*fewAllocations || manyBytes > 8*fewBytes {
-		t.Errorf("8 times the files take %.1f times the allocations, and %d bytes for %d", manyAllocations/fewAllocations, manyBytes, fewBytes)
+	bundle := in.bundleFor2()
+	must(Renew(t.Context(), RenewOptions{
+		Config: in.on(bastion2), Bundle: bytes.NewReader(bundle), WithConfig: true, ForClients: contextPerCluster,
+		RemovedHosts: []admin.RemovedHost{{Name: bastion3}},
+	}))
+	if got := in.peersOf(bastion2); !slices.Equal(got, []string{bastion1}) {
+		t.Error(got)
 	}
 }

@@ -68,6 +68,11 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 func (r *renewal) takeFiles(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
 	r.renewable = renewableFiles(r.dir, r.cfg)
 	r.noteOwnFiles()
+	if !r.WithConfig {
+		if next, err := config.Parse(b.Config.Content, r.Config); err == nil { // it may be of a later release
+			r.findOtherUsers(next)
+		}
+	}
 	for i := range r.cfg.Clusters {
 		if err := r.takeCluster(ctx, &r.cfg.Clusters[i], bundled); err != nil {
 			return err
@@ -83,6 +88,8 @@ func (r *renewal) takeFiles(ctx context.Context, b *bundle, bundled map[string]b
 		switch {
 		case !left:
 			// The file is handled already.
+		case r.otherUsers[path] && !bytes.Equal(contentOf(path), f.Content):
+			r.warn("%s is not taken, because the bundle's configuration identifies that user in another way than this host's", path)
 		case !fileExists(path):
 			if needed[path] || r.takesConfig() || !r.wasRemoved(path) {
 				r.create(path, f)
@@ -186,7 +193,7 @@ func (r *renewal) nextConfiguration(ctx context.Context, b *bundle) (*config.Con
 	}
 	if r.hasEdit(r.Config) {
 		r.keep(r.Config)
-		r.Kept.Clients = clientsOnlyIn(r.old, next)
+		r.Kept.Clients = r.findOtherUsers(next)
 		return r.old, nil
 	}
 	if err := b.checkNeededFiles(r.cfg.Host); err != nil {

@@ -38,13 +38,18 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	// Unless the account or a CA is the same, the cluster was replaced, which needs --with-config.
 	sameAccount := claimsOf(string(oldToken)).accountUID() == claimsOf(string(token)).accountUID()
 	stays := r.hasEdit(c.Kubeconfig.Path) && (r.WithConfig || r.hasSendersVersion(c.Kubeconfig.Path))
+	hasNoCAs := len(trustedCAs(server))+len(trustedCAs(ours.Clusters[name])) == 0
+	sameCluster := sameAccount || sharesCA(server, ours.Clusters[name])
 	switch {
-	case stays && !sameAccount: // the cluster was replaced on this host
+	case !sameCluster && !hasNoCAs && (stays || r.WithConfig && !r.takesConfig()):
+		// A token belongs to its kubeconfig, and another cluster does not get the grants that this host keeps.
+		r.keep(c.Kubeconfig.Path)
+		delete(bundled, c.Kubeconfig.Path)
 		delete(bundled, tokenFile)
 		return nil
 	case stays:
 		server = ours.Clusters[name]
-	case !r.WithConfig && (sameAccount || sharesCA(server, ours.Clusters[name])):
+	case !r.WithConfig && sameCluster:
 		if err := r.mergeKubeconfig(c, ours, theirs); err != nil {
 			return err
 		}

@@ -3,9 +3,12 @@ package setup
 import (
 	"bytes"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 )
@@ -21,6 +24,11 @@ type comparison struct {
 	// renewable is as from [renewableFiles], for the configuration that the host has afterwards.
 	renewable map[string][]string
 
+	// updated has the receiver's files if all are those of its last update, which the sender has too.
+	updated map[string]bool
+	// otherUsers has the stored credentials that the sender has for other people than the configuration that stays.
+	otherUsers map[string]bool
+
 	// overwrite is true with --force, and if either host has no versions to compare.
 	overwrite bool
 	// behind is true if the sender lacks an update of the receiver, and ahead if it is known to have a later one.
@@ -33,7 +41,7 @@ func (r *renewal) compare(b *bundle) {
 	var warnings []string
 	c.saved, warnings = readRecord(r.dir)
 	r.Warnings = append(r.Warnings, warnings...)
-	c.own = newVersionNotes(c.saved.Versions)
+	c.own = newVersionNotes(c.saved, b.Config.Name, loadedVersions(r.siblings.running, r.Config))
 	c.sent = b.Versions.Clone()
 	c.overwrite = b.Force || b.Versions == nil || c.own.first
 	c.content = map[string][]byte{r.Config: b.Config.Content}
@@ -45,6 +53,9 @@ func (r *renewal) compare(b *bundle) {
 		own := history.State{Digest: hostFiles{r.Config, r.text, r.old}.digest(c.damage), Position: c.saved.Position}
 		c.behind = !b.Force && b.Sender.WouldUndo(own)
 		c.ahead = b.Force || !c.own.first && b.Sender.IsAheadOf(own.Position)
+		if own.IsUnchanged() {
+			c.updated = setOf(append(bundledPaths(r.dir, r.old), r.Config))
+		}
 	}
 }
 
@@ -71,7 +82,15 @@ func (r *renewal) ownLog(path string) history.Log {
 
 // isUnsent reports whether a file has a version that the sender has never had. That may be its absence.
 func (r *renewal) isUnsent(path string) bool {
-	return !r.overwrite && r.damage[path] == nil && !r.sent.Files[r.nameOf(path)].Includes(r.ownLog(path))
+	if r.overwrite || r.damage[path] != nil {
+		return false
+	}
+	sent := r.sent.Files[r.nameOf(path)]
+	own := r.ownLog(path)
+	if r.updated[path] && !sent.IsRelatedTo(own) { // the sender took that update before it began to record versions
+		return false
+	}
+	return !sent.Includes(own)
 }
 
 // hasEdit reports whether a file of the bundle must not replace this host's, which a person or a command has changed.
@@ -116,7 +135,7 @@ func (r *renewal) whyStays(path string) string {
 	}
 	isChanged := func(path string) bool {
 		base := r.own.Files[r.nameOf(path)]
-		return base != nil && r.content[path] != nil && base.Last().Hash != checksum(r.content[path])
+		return r.content[path] != nil && base.Last().Hash != checksum(r.content[path])
 	}
 	expiredHere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(contentOf(path)) })
 	expiredThere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(r.content[path]) })
@@ -129,6 +148,33 @@ func (r *renewal) whyStays(path string) string {
 		return ""
 	}
 	return "it was replaced on this host, and has not changed on the sender"
+}
+
+// findOtherUsers compares the configuration that stays with the bundle's. It returns the clients that only this host
+// has. A name may have gone to another person, whose stored credential the former one must not get.
+func (r *renewal) findOtherUsers(next *config.Configuration) (onlyHere []string) {
+	matches := make(map[string][]identify.Match, len(next.Clients))
+	for i := range next.Clients {
+		matches[next.Clients[i].Name] = next.Clients[i].Match
+	}
+	credentials := make(map[string]bool)
+	for i := range r.old.Clients {
+		c := &r.old.Clients[i]
+		if reflect.DeepEqual(c.Match, matches[c.Name]) {
+			continue
+		}
+		onlyHere = append(onlyHere, c.Name)
+		for j := range c.Grants {
+			credentials[c.Grants[j].Credential] = true
+		}
+	}
+	r.otherUsers = make(map[string]bool)
+	for i := range r.old.Credentials {
+		if c := &r.old.Credentials[i]; credentials[c.Name] && c.Kubeconfig != nil && usercred.IsFile(c.Kubeconfig.Path) {
+			r.otherUsers[c.Kubeconfig.Path] = true
+		}
+	}
+	return onlyHere
 }
 
 // keep records that a file stays as it is, although the sender's differs.
@@ -146,74 +192,4 @@ func (r *renewal) mayDelete(path string) bool {
 	}
 	r.keep(path)
 	return false
-}
-
-// noteOwnFiles notes the versions that this host has before the bundle is installed.
-func (r *renewal) noteOwnFiles() {
-	paths := append(bundledPaths(r.dir, r.old), r.Config)
-	for name := range r.sent.Files {
-		paths = append(paths, r.pathOf(name))
-	}
-	routine := routineFiles(r.dir, r.old)
-	for _, path := range paths {
-		name := r.nameOf(path)
-		isVersioned := filepath.IsLocal(name) && !routine[path] && (r.renewable[path] == nil || r.own.first)
-		if isVersioned && r.damage[path] == nil {
-			r.own.note(r.own.Files, name, hashOfFile(path))
-		}
-	}
-	r.own.noteHosts(r.old.Host)
-}
-
-// noteTakenFiles takes the sender's log of each file that now is as the sender's. It reports whether this host has, or
-// has had, all of the bundle's files.
-func (r *renewal) noteTakenFiles() (hasAll bool) {
-	for _, f := range r.files { // such as a kubeconfig that has only got the bundle's CAs
-		name := r.nameOf(f.path)
-		isSendersVersion := r.sent.Files[name] != nil && bytes.Equal(f.content, r.content[f.path])
-		if r.own.Files[name] != nil && !isSendersVersion {
-			r.own.Files[name] = r.own.Files[name].As(checksum(f.content))
-		}
-	}
-	hasAll = true
-	for name, sent := range r.sent.Files {
-		path := r.pathOf(name)
-		want := history.Absent
-		if content, inBundle := r.content[path]; inBundle {
-			want = checksum(content)
-		}
-		switch {
-		case hashOfFile(path) == want:
-			r.own.Files[name] = r.merged(r.own.Files[name], sent).As(want)
-		case r.renewable[path] != nil && r.own.Files[name] == nil:
-			r.own.Files[name] = sent.As(want)
-		case want != history.Absent && !r.hasSendersVersion(path):
-			hasAll = false
-		}
-	}
-	return hasAll
-}
-
-func (c *comparison) merged(own, sent history.Log) history.Log {
-	if c.overwrite {
-		return sent
-	}
-	return own.Merge(sent)
-}
-
-// saveUpdate records what this host has taken from a bundle.
-func (r *renewal) saveUpdate(b *bundle) {
-	next := history.Record{Position: r.saved.Position, Versions: r.own.Versions}
-	hasAll := r.noteTakenFiles()
-	switch {
-	case r.WithConfig && b.Versions == nil: // nobody knows which versions the sender's files include
-		next = b.record()
-	case b.Sender == nil:
-		// Nor which updates.
-	case hasAll && b.Versions != nil, r.WithConfig && b.Force:
-		next.Position = b.record().Position
-	case b.Sender.History.Last() != next.History.Last():
-		next.Partial = b.Sender.History.Last()
-	}
-	r.Warnings = append(r.Warnings, saveRecord(r.dir, secretsOwner(r.Config, r.cfg), r.saved, next)...)
 }

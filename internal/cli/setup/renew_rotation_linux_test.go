@@ -155,7 +155,7 @@ func TestAKilledRenewalCanBeRepeated(t *testing.T) {
 		before := filesIn(t, dir)
 		r := &renewal{Config: second.Config, Bundle: bytes.NewReader(bundle), dir: dir}
 		r.text, r.old, _ = readConfiguration(second.Config)
-		r.cfg = r.old
+		r.cfg, r.siblings = r.old, new(siblings)
 		if err := r.fromBundle(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -276,7 +276,7 @@ func (o *randomOperator) followAdvice(sender string) {
 // takeOver moves the CA key to one of the hosts that a refusal names.
 func (o *randomOperator) takeOver(sender string, refusal error) (chosen string, force bool) {
 	choices := refusers(refusal)
-	force = mentions(refusal, "run there: kuberelay hosts update --force")
+	force = mentions(refusal, "the histories have diverged")
 	if force {
 		o.wantDiverged(sender, choices)
 		choices = append(choices, sender)

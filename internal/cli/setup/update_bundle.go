@@ -111,7 +111,7 @@ func (s Sender) Bundle(ctx context.Context, running admin.Status, to hostupdate.
 		b.Report = true
 		result.LeftOut = leftOut
 		result.Warnings = slices.Concat(b.unsentWarnings(f.cfg), contextWarnings(f.cfg), b.contentWarnings(), b.addRecord(),
-			b.addHistory(f, loadedHashes(running.Config, f.path)))
+			b.addHistory(f, running.Config))
 		result.Text, err = b.encode()
 		return err
 	})

@@ -109,7 +109,7 @@ func DriftRemedy(s admin.Status, p admin.PeerStatus) string {
 			"issuers, clients and shareLimits must be equal, with their file paths and order"
 	}
 	remedy := "make the configuration right on the host with the CA key, and run kuberelay hosts update there, " +
-		"which overwrites the changes made on the other hosts"
+		"which says what to do if another host has its own changes"
 	if configdiff.OtherCAs(p) {
 		remedy += "; if you have replaced the CA, add --new-authority"
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func addContextPrefixFlag(cmd *cobra.Command, prefix *string) {
@@ -93,11 +94,11 @@ func (w *kubeconfigOptions) startAsRecorded(k *api.Config, cfg *config.Configura
 		k.CurrentContext = w.prefix + last
 		if !w.mayStartIn(k, cfg, last) {
 			w.warn("the kubeconfig starts in %s, like the last one, although %s has no grant for that cluster, so commands without --context fail. "+
-				"To start in another, %s", last, w.client, w.howToRecord(file, "CLUSTER"))
+				"To start in another, %s", last, w.client, w.howToRecord(file, grantedClusters(cfg, w.client)...))
 		}
 	case len(w.clusters) == 0: // otherwise the operator has chosen
 		return true, fmt.Errorf("nothing was changed, because the last kubeconfig of %s started in the cluster %q, which is no longer served. "+
-			"To choose another, %s", w.client, last, w.howToRecord(file, "CLUSTER"))
+			"To choose another, %s", w.client, last, w.howToRecord(file, grantedClusters(cfg, w.client)...))
 	}
 	return last != "", nil
 }
@@ -112,10 +113,18 @@ func (w *kubeconfigOptions) otherLikelyStart(k *api.Config, cfg *config.Configur
 	return granted[0]
 }
 
-// howToRecord says how to make the client's kubeconfigs start in a cluster.
-func (w *kubeconfigOptions) howToRecord(file, cluster string) string {
-	return fmt.Sprintf("add or correct the entry {%q: %q} in %s, and run this command again",
-		w.client, cluster, setup.StartsPath(filepath.Dir(file)))
+// howToRecord says how to make the client's kubeconfigs start in one of the clusters.
+func (w *kubeconfigOptions) howToRecord(file string, clusters ...string) string {
+	const again = ", and run this command again"
+	dir := filepath.Dir(file)
+	if len(clusters) == 1 {
+		return setup.DescribeStartEdit(dir, w.client, clusters[0]) + again
+	}
+	edit := setup.DescribeStartEdit(dir, w.client, "CLUSTER")
+	if len(clusters) > 1 {
+		edit += ", where CLUSTER is one of " + message.List(clusters)
+	}
+	return edit + again
 }
 
 func (w *kubeconfigOptions) warn(format string, args ...any) {

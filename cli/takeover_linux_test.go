@@ -5,6 +5,7 @@ package cli
 import (
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -147,6 +148,40 @@ func TestAReissueInDoubtOfTheStartChangesNothing(t *testing.T) {
 	}
 	write(t, m.path("start-clusters.json"), `{"ci": "staging"}`)
 	m.expect(0, "starts in the context staging", "users reissue ci"+m.writing("second"))
+}
+
+func TestARefusedReissueSaysWhatToWrite(t *testing.T) {
+	m := newTeam(t)
+	m.addStaging()
+	m.expect(0, "Added", "users add ci --auth=token --cluster=staging"+m.writing("first"))
+	m.expect(0, "Added", "users add ci --cluster=prod")
+	for record, advice := range map[string]string{
+		`{}`:              `write \{"ci": "CLUSTER"\} to `,
+		`{"ann": "prod"}`: `add the line "ci": "CLUSTER", \(with the comma\) after the opening brace of `,
+		`{"ci": "qa"}`:    `change "ci": "qa" to "ci": "CLUSTER" in `,
+	} {
+		write(t, m.path("start-clusters.json"), record)
+		m.expect(1, advice+".*start-clusters.json, where CLUSTER is one of staging, prod", "users reissue ci"+m.writing("second"))
+	}
+}
+
+func TestARefusedReissueSaysHowToRevokeAtOnce(t *testing.T) {
+	m := newTeam(t)
+	m.addStaging()
+	m.expect(0, "Added", "users add carol --auth=certificate --cluster=staging"+m.writing("first"))
+	m.expect(0, "Added", "users add carol --cluster=prod")
+	write(t, m.path("start-clusters.json"), `{"carol": "qa"}`)
+	refusal := m.expect(1, "no earlier credential was revoked", "users reissue carol"+m.writing("second"))
+	advice := regexp.MustCompile(`kuberelay (revoke .*) --config`).FindStringSubmatch(refusal)
+	if advice == nil {
+		t.Fatalf("there is no command in:\n%s", refusal)
+	}
+	m.expect(0, "refused", advice[1])
+	m.expect(0, `\ncarol +revoked`, "certificates")
+
+	write(t, m.path("start-clusters.json"), `{"carol": "prod"}`)
+	wantNone(t, m.expect(0, "Wrote", "users reissue carol"+m.writing("second")), "warning")
+	m.expect(0, `\ncarol +valid`, "certificates")
 }
 
 func TestARemovalSaysThatItsFileIsOrMayBeACopy(t *testing.T) {

@@ -131,7 +131,7 @@ func (k *userKubeconfig) keepStart(w *kubeconfigOptions, kubeconfig *api.Config,
 	}
 	if other := w.otherLikelyStart(kubeconfig, cfg); other != "" && w.token != "" {
 		return fmt.Errorf("nothing was changed, because it is not on record whether the last kubeconfig of %s started in %s or in %s. "+
-			"See its current-context, %s", w.client, other, w.start(kubeconfig), w.howToRecord(file, "CLUSTER"))
+			"See its current-context. Then %s", w.client, other, w.start(kubeconfig), w.howToRecord(file, grantedClusters(cfg, w.client)...))
 	}
 	w.warn("it is not on record in which cluster the last kubeconfig of %s started, and this one starts in %s: "+
 		"if that is wrong, run kubectl --kubeconfig=%s config use-context NAME, and correct start-clusters.json beside the configuration",

@@ -74,7 +74,7 @@ func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubecon
 		}
 		kubeconfig.cutoffs = earlier.cutoffs
 		if start, err = kubeconfig.write(ctx, r.Configuration, r.Config, r.Client.Name, r.Auth); err != nil {
-			return "", err
+			return "", errors.Join(err, earlier.notRun())
 		}
 		if err := earlier.run(ctx); err != nil {
 			return "", err

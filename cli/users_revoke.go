@@ -141,6 +141,19 @@ func (r *userRevocation) run(ctx context.Context) error {
 	return errors.Join(append(failures, errors.New("no file was changed: check with kuberelay reload and kuberelay status, and run this command again"))...)
 }
 
+// notRun returns an error with the command that does what run would have done; nil if there is nothing to revoke.
+func (r *userRevocation) notRun() error {
+	if len(r.names) == 0 {
+		return nil
+	}
+	var words []string
+	for _, name := range r.names {
+		words = append(words, message.ShellWord(name))
+	}
+	return fmt.Errorf("no earlier credential was revoked. If one is stolen, revoke them all now, on all hosts:\n  kuberelay revoke %s%s",
+		strings.Join(words, " "), configFlag(r.file))
+}
+
 // report writes what was revoked, and on which hosts, to standard error.
 func (r *userRevocation) report(s streams) {
 	if r.done == nil {

@@ -16,11 +16,11 @@ import (
 // refuse a new field. Every later release must be able to read it.
 const startsFile = "start-clusters.json"
 
-// StartsPath returns the path of the record of each [StartCluster], which an operator may edit.
-func StartsPath(dir string) string { return filepath.Join(dir, startsFile) }
+// startsPath returns the path of the record of each [StartCluster], which an operator may edit.
+func startsPath(dir string) string { return filepath.Join(dir, startsFile) }
 
 func readStarts(dir string) (map[string]string, error) {
-	path := StartsPath(dir)
+	path := startsPath(dir)
 	var starts map[string]string
 	text, err := textfile.Read(path)
 	if err == nil {
@@ -43,6 +43,19 @@ func StartCluster(dir, client string) (string, error) {
 	return starts[client], err
 }
 
+// DescribeStartEdit says which edit of the record sets a client's [StartCluster], and leaves the file valid.
+func DescribeStartEdit(dir, client, cluster string) string {
+	starts, _ := readStarts(dir) // an unreadable file has its own advice
+	entry := fmt.Sprintf("%q: %q", client, cluster)
+	if last, ok := starts[client]; ok {
+		return fmt.Sprintf("change %q: %q to %s in %s", client, last, entry, startsPath(dir))
+	}
+	if len(starts) > 0 {
+		return fmt.Sprintf("add the line %s, (with the comma) after the opening brace of %s", entry, startsPath(dir))
+	}
+	return fmt.Sprintf("write {%s} to %s", entry, startsPath(dir))
+}
+
 // recordStart records a client's [StartCluster], or forgets it if cluster is "". A record stays while the original of
 // the edited file, or another instance, has a client of that name.
 func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
@@ -53,14 +66,14 @@ func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 				return nil
 			}
 			return []string{fmt.Sprintf("%s still says that the kubeconfig of %s starts in %q, because %s has that client too: "+
-				"correct it before you issue another kubeconfig", StartsPath(e.dir), client, starts[client], user.path)}
+				"correct it before you issue another kubeconfig", startsPath(e.dir), client, starts[client], user.path)}
 		}
 		starts[client] = cluster
 		if cluster == "" {
 			delete(starts, client)
 		}
 		text, _ := json.MarshalIndent(starts, "", "  ") // strings always marshal
-		err = saveFile(nil, StartsPath(e.dir), false, append(text, '\n'))
+		err = saveFile(nil, startsPath(e.dir), false, append(text, '\n'))
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("the starting cluster of %s is not updated: %v", client, err)}

@@ -97,7 +97,7 @@ func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptio
 		return err
 	}
 	writeOutcome(s, append(r.Warnings, leaver.warnings...), removedUser(ctx, r, otherHostsOf(ctx, r.Configuration, r.Config)))
-	return errors.Join(reloadIfRunning(ctx, s, r.Config), leaver.incomplete())
+	return errors.Join(reloadIfRunning(ctx, s, r.Config), leaver.incomplete(), undecidedError(r.Deletion, r.Config))
 }
 
 // removedUser says what was removed, and what is left to do.

@@ -62,7 +62,7 @@ func (s *siblings) describeKept(path string, user *sibling) string {
 	advice := "do not revoke its credential while that instance needs it"
 	switch {
 	case user.sameInstance && s.ambiguous:
-		advice = "kuberelay is not running, so that file may be the original"
+		advice = "no running kuberelay names either file, so that one may be the original"
 	case user.sameInstance:
 		advice = "delete it once that file no longer does"
 	}

@@ -56,10 +56,14 @@ func findSiblings(ctx context.Context, file string, cfg *config.Configuration) *
 // file of the running process, or "".
 func originalOf(file string, cfg *config.Configuration, loaded string) (_ sibling, known bool) {
 	dir := filepath.Dir(file)
-	if loaded != "" && !filepath.IsAbs(loaded) { // the process's working directory is not known
-		loaded = filepath.Join(dir, filepath.Base(loaded))
+	var candidates []string
+	if filepath.IsAbs(loaded) {
+		candidates = append(candidates, loaded)
 	}
-	for _, path := range []string{loaded, filepath.Join(dir, mainConfig)} {
+	if loaded != "" { // in a container, the process may see the directory at another path
+		candidates = append(candidates, filepath.Join(dir, filepath.Base(loaded)))
+	}
+	for _, path := range append(candidates, filepath.Join(dir, mainConfig)) {
 		if filestate.SameFile(path, file) {
 			return sibling{path: file}, true
 		}
@@ -117,7 +121,7 @@ func (s *siblings) checkOverwrite(paths ...string) error {
 			continue
 		case s.ambiguous:
 			return fmt.Errorf("nothing was changed, because this command would replace %s, which %s uses, and either that or %s may be the original: "+
-				"start kuberelay, or move the copy to another directory", path, user.path, s.file)
+				"move the copy to another directory, or start kuberelay if it is stopped", path, user.path, s.file)
 		case user.path == s.original:
 			return s.checkNotCopy("replace " + path)
 		}

@@ -91,13 +91,12 @@ func TestARemovalFromACopyChangesOnlyTheCopy(t *testing.T) {
 }
 
 func TestARemovalFromTheLoadedFileIgnoresItsCopies(t *testing.T) {
-	for _, relative := range []bool{false, true} {
+	for _, loaded := range []string{"", "lab.yaml", filepath.Join(t.TempDir(), "in-a-container", "lab.yaml")} {
 		d := newWithDraft(t, "lab.yaml")
-		if relative {
-			d.run(t, "lab.yaml")
-		} else {
-			d.run(t, d.original)
+		if loaded == "" {
+			loaded = d.original
 		}
+		d.run(t, loaded)
 		d.Config = d.original
 		must(RemoveUser(t.Context(), RemoveUserOptions{Config: d.original, Name: "ci"}))
 		r := must(RemoveCluster(t.Context(), d.ClusterOptions))

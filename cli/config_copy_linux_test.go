@@ -4,12 +4,29 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
+
+func TestACopyIsKnownIfTheProcessGotARelativePath(t *testing.T) {
+	h, _ := newUserHosts(t)
+	serve := command(t, "kuberelay", "serve", "--config=config.yaml")
+	serve.Dir = h.dir
+	p, err := launch.Start(serve)
+	noError(t, err)
+	defer func() { _ = p.Stop(time.Minute) }()
+	h.awaitStatus("READY", true)
+
+	draft := filepath.Join(t.TempDir(), "config.yaml")
+	write(t, draft, read(t, h.path("config.yaml")))
+	expectRun(t, 1, "is a copy of "+h.path("config.yaml"), "users", "remove", "alice", "--revoke", "--config="+draft)
+}
 
 func TestAnOffboardingNamesTheSecretsThatItHasLeft(t *testing.T) {
 	s := fakeapi.New(t, fakeapi.Options{UID: "prod"})

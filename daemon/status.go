@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"errors"
+	"path/filepath"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -214,6 +215,9 @@ func (r *statusReporter) failing(c *admin.ClusterStatus) bool {
 }
 
 func (r *reloadState) status(file, hash string) *admin.ConfigStatus {
+	if absolute, err := filepath.Abs(file); err == nil { // a command does not know this process's working directory
+		file = absolute
+	}
 	s := &admin.ConfigStatus{File: file, Hash: hash, FileHash: r.hash, FileVersions: r.versions, LoadedAt: r.loaded}
 	if r.at.IsZero() {
 		return s

@@ -113,7 +113,7 @@ func hasOtherCredential(u *v1.AuthInfo) bool {
 // restoreKubeconfig protects the time until the command's processes are killed, so a failure does not matter. It
 // replaces the file, which may have become a link to the user's own kubeconfig.
 func (d *Directory) restoreKubeconfig() {
-	d.replaced = d.readUnlessLinked()
+	d.replaced, _ = d.readUnlessLinked() // it was just read
 	original := d.kubeconfig() + ".kuberelay"
 	if os.WriteFile(original, d.written, 0o600) == nil {
 		_ = os.Rename(original, d.kubeconfig())

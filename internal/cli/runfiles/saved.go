@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -35,8 +36,14 @@ type Kept struct {
 // KeepSaved copies the servers and credentials that the command has saved in its kubeconfig out of the directory,
 // with their contexts. It writes no file if there are none. Call it once [Directory.WatchKubeconfig] has returned.
 func (d *Directory) KeepSaved() (all []Kept, err error) {
+	last, failure := d.readUnlessLinked()
+	if failure != nil { // a tool under sudo may have replaced the file
+		d.unsaved = true
+		err = fmt.Errorf("the command may have saved a credential in its temporary kubeconfig, which cannot be read, "+
+			"so %s is not deleted: copy what you need from there, and delete it: %w", d.path, failure)
+	}
 	// A restricted command may write again between the restoration of its kubeconfig and its end.
-	for _, content := range [][]byte{d.replaced, d.readUnlessLinked()} {
+	for _, content := range [][]byte{d.replaced, last} {
 		saved := d.savedIn(content)
 		if saved == nil {
 			continue
@@ -53,13 +60,17 @@ func (d *Directory) KeepSaved() (all []Kept, err error) {
 	return slices.Compact(all), err
 }
 
-// readUnlessLinked returns the kubeconfig, or nothing if it has become a link to a file that outlives the directory.
-func (d *Directory) readUnlessLinked() []byte {
+// readUnlessLinked returns the kubeconfig, or nothing if it is gone, or has become a link to a file that outlives
+// the directory.
+func (d *Directory) readUnlessLinked() ([]byte, error) {
 	target, _ := filepath.EvalSymlinks(d.kubeconfig())
 	if !d.contains(target) {
-		return nil
+		return nil, nil
 	}
-	return d.readKubeconfig()
+	if info, err := os.Stat(target); err != nil || !info.Mode().IsRegular() {
+		return nil, err
+	}
+	return bounded.ReadFile(target)
 }
 
 // contains reports whether an absolute path is below the directory, under either of its names.

@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
 func setHome(t *testing.T, home string) {
@@ -123,6 +125,19 @@ func TestWithoutAHomeWhatWasSavedIsKeptBesideTheDirectory(t *testing.T) {
 	if kept.NotAtHome == nil || filepath.Dir(kept.Path) != filepath.Dir(d.path) {
 		t.Errorf("%+v", kept)
 	}
+}
+
+func TestAKubeconfigThatCannotBeReadIsNotDeleted(t *testing.T) {
+	setHome(t, t.TempDir())
+	d := withKubeconfig(t)
+	t.Cleanup(func() { _ = os.RemoveAll(d.path) })
+	check(t, os.Truncate(d.kubeconfig(), int64(bounded.File)+1)) // no mode keeps root from reading
+	if _, err := d.KeepSaved(); err == nil || !strings.Contains(err.Error(), d.path+" is not deleted") {
+		t.Errorf("the error is %v", err)
+	}
+	check(t, d.Remove())
+	_, err := os.Stat(d.kubeconfig())
+	check(t, err)
 }
 
 func TestNothingIsKeptIfNothingWouldBeLost(t *testing.T) {

@@ -173,7 +173,7 @@ func TestTheUpdatesAndStartingClustersOfAnEarlierReleaseAreRead(t *testing.T) {
 	const dir = "testdata/v0.15.0"
 	updates, err := history.Read(dir)
 	want := history.History{{ID: "f63b075eadd5609253f17e0c4b8a5b89", Time: time.Date(2027, 1, 8, 13, 42, 59, 0, time.UTC)}}
-	if diff := cmp.Diff(want, updates); diff != "" || err != nil {
+	if diff := cmp.Diff(history.Record{History: want}, updates); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 	if cluster, err := setup.StartCluster(dir, "carol"); cluster != "prod" || err != nil {

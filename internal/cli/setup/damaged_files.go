@@ -29,7 +29,7 @@ import (
 // and a receiver replaces it. A wrong mode or owner is no damage, because the content may be the only copy.
 type damage map[string]error
 
-// findDamage checks the shared files of the configuration at configPath.
+// findDamage checks the shared files in the directory of the configuration at configPath.
 func findDamage(configPath string, cfg *config.Configuration) damage {
 	d := damage{}
 	dir := filepath.Dir(configPath)
@@ -54,6 +54,7 @@ func findDamage(configPath string, cfg *config.Configuration) damage {
 		d.checkSecrets(cfg)
 		return nil
 	})
+	maps.DeleteFunc(d, func(path string, _ error) bool { return !isInside(dir, path) }) // each host has its own copy
 	return d
 }
 

@@ -3,9 +3,9 @@ package setup
 import (
 	"bytes"
 	"context"
+	"crypto"
 	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 var threeHosts = []string{"bastion-1", "bastion-2", "bastion-3"}
@@ -146,16 +147,15 @@ func (in *installation) cutShort(host, name string) {
 // withClock returns the bundle that a sender writes whose clock is ahead by an offset.
 func (in *installation) withClock(sender string, text []byte, offset time.Duration) []byte {
 	ca := must(tls.X509KeyPair([]byte(in.read(sender, authority.CertFile)), []byte(in.read(sender, authority.KeyFile))))
+	issuer := &pki.Pair{Certificate: ca.Leaf, Key: ca.PrivateKey.(crypto.Signer)}
 	return changeBundle(text, func(b *bundle) {
 		for i, f := range b.Files {
 			if f.Name != "tls.crt" && f.Name != "relay.crt" {
 				continue
 			}
 			c := leafOf(f.Content)
-			c.NotBefore, c.NotAfter = c.NotBefore.Add(offset), c.NotAfter.Add(offset)
-			der := must(x509.CreateCertificate(rand.Reader, c, ca.Leaf, c.PublicKey, ca.PrivateKey))
 			_, chain := pem.Decode(f.Content)
-			b.Files[i].Content = append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), chain...)
+			b.Files[i].Content = append(issuer.RedateFrom(c, c.NotBefore.Add(offset)), chain...)
 		}
 	})
 }

@@ -185,6 +185,9 @@ func (r *renewal) commit() error {
 	for _, path := range deletion.Deleted {
 		r.Changes = append(r.Changes, path+" is deleted")
 	}
+	for _, path := range deletion.Undecided {
+		r.fail("%s is not deleted: move the copies of %s to another directory, and update this host again", path, r.Config)
+	}
 	r.Warnings = append(r.Warnings, warnings...)
 	return nil
 }

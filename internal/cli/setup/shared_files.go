@@ -101,6 +101,11 @@ func bundledPaths(dir string, cfg *config.Configuration) []string {
 	return paths
 }
 
+func isInside(dir, path string) bool {
+	name, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(name)
+}
+
 // routineFiles returns the files of which every copy is as good as another, so that a change is no edit: the host's
 // certificates and the clusters' tokens.
 func routineFiles(dir string, cfg *config.Configuration) map[string]bool {
@@ -134,10 +139,7 @@ func renewableFiles(dir string, cfg *config.Configuration) map[string][]string {
 	renewable := make(map[string][]string)
 	for _, c := range credentials {
 		_, files := filesOfCredential(c)
-		files = slices.DeleteFunc(files, func(path string) bool {
-			name, _ := filepath.Rel(dir, path)
-			return written[path] || usercred.IsFile(path) || !filepath.IsLocal(name)
-		})
+		files = slices.DeleteFunc(files, func(path string) bool { return written[path] || usercred.IsFile(path) || !isInside(dir, path) })
 		for _, path := range files {
 			renewable[path] = files
 		}

@@ -60,8 +60,11 @@ func Sign(template *x509.Certificate, key crypto.Signer, issuer *Pair) *Pair {
 
 // Redate signs one of this CA's certificates again, and returns it in PEM. Its lifetime begins an
 // hour ago. Its key, serial number, names and extensions stay.
-func (p *Pair) Redate(c *x509.Certificate) []byte {
-	template, since := *c, time.Now().Add(-time.Hour)
+func (p *Pair) Redate(c *x509.Certificate) []byte { return p.RedateFrom(c, time.Now().Add(-time.Hour)) }
+
+// RedateFrom is [Pair.Redate] with another beginning.
+func (p *Pair) RedateFrom(c *x509.Certificate, since time.Time) []byte {
+	template := *c
 	template.NotBefore, template.NotAfter, template.ExtraExtensions = since, since.Add(c.NotAfter.Sub(c.NotBefore)), c.Extensions
 	return encode("CERTIFICATE", must(x509.CreateCertificate(rand.Reader, &template, p.Certificate, c.PublicKey, p.Key)))
 }

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -13,7 +12,6 @@ import (
 	"net/url"
 	"time"
 
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
@@ -22,8 +20,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
-	"github.com/kuberelay/kuberelay/internal/os/bounded"
-	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // cluster is an API client that uses the administrator's kubeconfig.
@@ -68,7 +64,7 @@ func connect(o *Options) (*cluster, error) {
 		if proxy := environmentProxy(c.server.Server); proxy != nil && settings.Proxy == nil {
 			settings.Proxy = http.ProxyURL(proxy)
 		}
-		c.client, err = httpClientFor(settings)
+		c.client, err = kubeconfigfile.HTTPClient(settings)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("context %q: %w", name, err)
@@ -165,16 +161,4 @@ func (c *cluster) checkRoleExists(ctx context.Context) error {
 			c.ClusterRole)
 	}
 	return err
-}
-
-// httpClientFor is [kubeconfigfile.HTTPClient], but its error says if a key or certificate was pasted with other white space.
-func httpClientFor(settings *rest.Config) (*http.Client, error) {
-	client, err := kubeconfigfile.HTTPClient(settings)
-	if err == nil || errors.Is(err, bounded.ErrTooLarge) {
-		return client, err
-	}
-	loaded := rest.CopyConfig(settings)
-	_ = rest.LoadTLSFiles(loaded) // err names a file that cannot be read
-	return nil, cmp.Or(textfile.CheckPEM("the certificate authority", loaded.CAData),
-		textfile.CheckPEM("the client certificate", loaded.CertData), textfile.CheckPEM("the client key", loaded.KeyData), err)
 }

@@ -48,10 +48,14 @@ func LimitUserToken(user *api.AuthInfo) error {
 	return err
 }
 
-// HTTPClient is [rest.HTTPClientFor] with size limits.
+// HTTPClient is [rest.HTTPClientFor] with size limits. Its error says if a key or certificate was pasted with other
+// white space.
 func HTTPClient(c *rest.Config) (*http.Client, error) {
 	c, err := limitFiles(c)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkWhiteSpace(c); err != nil {
 		return nil, err
 	}
 	return rest.HTTPClientFor(c)

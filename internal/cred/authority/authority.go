@@ -128,7 +128,10 @@ func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	pair, err := tls.X509KeyPair(certificate, textfile.RestorePEM(key))
+	pair, err := tls.X509KeyPair(certificate, key) // first, because RestorePEM also finds a former key in a comment
+	if err != nil {
+		pair, err = tls.X509KeyPair(certificate, textfile.RestorePEM(key))
+	}
 	if err != nil {
 		return pair, cmp.Or(textfile.CheckPEM(certFile, certificate), err)
 	}

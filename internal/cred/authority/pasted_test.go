@@ -53,3 +53,11 @@ func TestOnlyWhiteSpaceIsBlamedOnWhiteSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestAKeyInPEMIsPreferredToAPastedOne(t *testing.T) {
+	pair := must(New()).Pair()
+	former := "# former key: " + strings.ReplaceAll(string(must(New()).Pair().Key), "\n", " ")
+	if _, err := loadPair(t, string(pair.Certificate), former+"\n"+string(pair.Key)); err != nil {
+		t.Error(err)
+	}
+}

@@ -13,16 +13,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// DefaultSSH is the default of [SSH.Command]. Like scp, it overrides what ssh_config may set for interactive logins:
-//
-//   - With a terminal, the remote command would never see the end of its input.
-//   - With a RemoteCommand, ssh refuses to run another.
-//   - A forwarded port may be in use by the operator's own login, which is fatal with ExitOnForwardFailure.
-//   - A LocalCommand shares ssh's input, which has the secrets, and its output.
-//
-// Unlike scp, it leaves ForwardAgent alone, because sudo on the other host may authenticate with the agent.
-const DefaultSSH = "ssh -T -o ConnectTimeout=15 -o ServerAliveInterval=15 " +
-	"-o RemoteCommand=none -o ClearAllForwardings=yes -o PermitLocalCommand=no"
+// DefaultSSH is the default of [SSH.Command]. It overrides what ssh_config may set for interactive logins: with a
+// terminal, the remote command would never see the end of its input, and with a RemoteCommand, ssh refuses to run
+// another. Forwardings stay, because sudo on the other host may need the agent.
+const DefaultSSH = "ssh -T -o ConnectTimeout=15 -o ServerAliveInterval=15 -o RemoteCommand=none"
 
 // remoteCommandConflict is OpenSSH's error if ssh_config has a RemoteCommand. An operator's own command gets no further
 // options, because it need not be OpenSSH, and may end in arguments of its own.

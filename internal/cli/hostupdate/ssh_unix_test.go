@@ -75,7 +75,7 @@ func TestTheDefaultOverridesSettingsForInteractiveLogins(t *testing.T) {
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	output, err := SSH{Command: DefaultSSH, Stderr: io.Discard}.Run(t.Context(), "b", Command{Line: "run"})
-	for _, option := range []string{"-T ", "-o RemoteCommand=none ", "-o ClearAllForwardings=yes ", "-o PermitLocalCommand=no "} {
+	for _, option := range []string{"-T ", "-o RemoteCommand=none "} {
 		if err != nil || !output.contains(option) {
 			t.Errorf("the arguments %q lack %q: %v", output.Stdout, option, err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -61,7 +62,8 @@ func (r *renewal) takePeers(b *bundle) {
 	}
 	for _, own := range hostupdate.Targets(r.old.Host, known) {
 		isReplaced := slices.ContainsFunc(peers, func(p config.HostPeer) bool { return p.Address == own.Address })
-		if isReplaced || r.overwrite || r.sent.Hosts[own.Name].Includes(r.own.Hosts[own.Name]) {
+		isFull := len(peers) >= gossip.MaxPeers
+		if isReplaced || isFull || r.overwrite || r.sent.Hosts[own.Name].Includes(r.own.Hosts[own.Name]) {
 			continue
 		}
 		r.Kept.Peers = append(r.Kept.Peers, own)

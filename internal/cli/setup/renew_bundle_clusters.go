@@ -37,24 +37,26 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	}
 	// Unless the account or a CA is the same, the cluster was replaced, which needs --with-config.
 	sameAccount := claimsOf(string(oldToken)).accountUID() == claimsOf(string(token)).accountUID()
-	stays := r.hasEdit(c.Kubeconfig.Path) && (r.WithConfig || r.hasSendersVersion(c.Kubeconfig.Path))
 	hasNoCAs := len(trustedCAs(server))+len(trustedCAs(ours.Clusters[name])) == 0
 	sameCluster := sameAccount || sharesCA(server, ours.Clusters[name])
+	edited := r.hasEdit(c.Kubeconfig.Path)
+	isNewer := edited && r.hasSendersVersion(c.Kubeconfig.Path)
 	switch {
-	case !sameCluster && !hasNoCAs && (stays || r.WithConfig && !r.takesConfig()):
+	case !sameCluster && !hasNoCAs && (isNewer || r.WithConfig && (edited || !r.takesConfig())):
 		// A token belongs to its kubeconfig, and another cluster does not get the grants that this host keeps.
 		r.keep(c.Kubeconfig.Path)
 		delete(bundled, c.Kubeconfig.Path)
 		delete(bundled, tokenFile)
 		return nil
-	case stays:
+	case isNewer:
 		server = ours.Clusters[name]
-	case !r.WithConfig && sameCluster:
+	case edited && r.WithConfig, !r.WithConfig && sameCluster: // a kubeconfig that stays needs the CAs and the credential too
+		changes := len(r.Changes)
 		if err := r.mergeKubeconfig(c, ours, theirs); err != nil {
 			return err
 		}
 		server = ours.Clusters[name]
-		if reflect.DeepEqual(ours, theirs) {
+		if reflect.DeepEqual(ours, theirs) && (!r.WithConfig || len(r.Changes) > changes) {
 			delete(bundled, c.Kubeconfig.Path)
 		}
 	}

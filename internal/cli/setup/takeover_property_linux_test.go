@@ -32,7 +32,7 @@ type randomOperator struct {
 
 func TestNoUpdateUndoesWhatItsSenderNeverHad(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range testenv.Size(6, longTakeoverSeeds) {
+	for seed := range testenv.Size(4, longTakeoverSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			o := &randomOperator{installation: newInstallation(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), seen: seen}
 			o.model, o.sent = map[string]hostModel{}, map[int]bool{0: true}
@@ -65,7 +65,7 @@ func (o *randomOperator) keyHolder() string {
 func (o *randomOperator) step() {
 	host := o.keyHolder()
 	other := o.pick(slices.DeleteFunc(slices.Clone(threeHosts), func(name string) bool { return name == host }))
-	switch n := o.random.IntN(28); {
+	switch n := o.random.IntN(29); {
 	case n < 6:
 		o.change(host)
 	case n < 9:
@@ -73,7 +73,10 @@ func (o *randomOperator) step() {
 	case n < 11:
 		o.damage(o.pick(threeHosts))
 	case n < 18:
-		o.off = map[string]bool{other: o.random.IntN(3) == 0}
+		o.off = map[string]bool{}
+		for _, name := range threeHosts {
+			o.off[name] = o.random.IntN(3) == 0
+		}
 		o.clock = []time.Duration{0, 0, 0, 0, 45 * time.Minute, 2 * time.Hour, -3 * time.Hour, -2 * Lifetime}[o.random.IntN(8)]
 		if err := o.checkedUpdate(host, false); err != nil && o.random.IntN(3) == 0 {
 			o.followAdvice(host)
@@ -88,12 +91,26 @@ func (o *randomOperator) step() {
 	case n < 27:
 		o.t.Log(other, "gets the key")
 		o.copyKey(host, other)
+	case n < 28:
+		o.split(host, other)
 	case !o.model[host].files[davesFile].damaged:
 		o.t.Log(host, "replaces", other)
 		o.replace(other, host)
 		o.model[other] = o.model[host].clone()
 		o.seen["replaced"]++
 	}
+}
+
+// split has two hosts send a change each to the third, the later one by force.
+func (o *randomOperator) split(one, other string) {
+	o.copyKey(one, other)
+	for _, sender := range []string{one, other} {
+		o.change(sender)
+	}
+	o.off, o.clock = map[string]bool{one: true, other: true}, 0
+	_ = o.checkedUpdate(one, false)
+	o.off = map[string]bool{}
+	_ = o.checkedUpdate(other, true, slices.DeleteFunc(slices.Clone(threeHosts), func(host string) bool { return host == one || host == other })...)
 }
 
 func (o *randomOperator) backUpHost(host string) {

@@ -14,7 +14,7 @@ import (
 
 const installation = `apiVersion: kuberelay/v1alpha1
 kind: Configuration
-hostFile: host.yaml
+hostFile: $DIR/host.yaml
 clusters: [{name: prod, kubeconfig: {path: $KUBECONFIG}, discovery: {mode: none}}]
 credentials: [{name: prod, tokenFile: $DIR/token}]
 policies: [{name: pods, rules: [{verbs: [list], apiGroups: [""], resources: [pods]}]}]
@@ -53,7 +53,9 @@ func newInstallation(t *testing.T, program string) (sender, receiver *host) {
 	sender.write(authority.CertFile, string(ca.Pair().Certificate))
 	sender.write(authority.KeyFile, string(ca.Pair().Key))
 
-	bundle, err := sender.command("hosts", "add", "127.0.0.2").Output()
+	add := sender.command("hosts", "add", "127.0.0.2")
+	add.Stderr = t.Output()
+	bundle, err := add.Output()
 	must(t, err)
 	join := receiver.command()
 	join.Args = []string{program, "join", "-", "--dir=" + receiver.dir}

@@ -33,12 +33,11 @@ type damage map[string]error
 func findDamage(configPath string, cfg *config.Configuration) damage {
 	d := damage{}
 	dir := filepath.Dir(configPath)
-	for _, path := range sharedFiles(cfg) {
-		if path != "" {
-			d.add(checkNotEmpty(path), path)
-		}
+	for _, path := range verbatimFiles(cfg) {
+		d.add(checkNotEmpty(path), path)
 	}
 	for _, path := range slices.Concat(caFiles(cfg), clusterCAFiles(cfg)) {
+		d.add(checkNotEmpty(path), path)
 		if text := contentOf(path); text != nil && len(pemcert.Parse(textfile.Clean(text))) == 0 {
 			d.add(errors.New("it has no certificate"), path)
 		}
@@ -61,7 +60,7 @@ func findDamage(configPath string, cfg *config.Configuration) damage {
 // add records a problem, unless it is nil or a file has one already.
 func (d damage) add(problem error, paths ...string) {
 	for _, path := range paths {
-		if problem != nil && d[path] == nil && !errors.Is(problem, fs.ErrPermission) {
+		if problem != nil && path != "" && d[path] == nil && !errors.Is(problem, fs.ErrPermission) {
 			d[path] = problem
 		}
 	}
@@ -94,34 +93,22 @@ func (d damage) checkRevocations(t *config.ListenerTLS) {
 
 // checkSecrets opens each secret as the daemon does.
 func (d damage) checkSecrets(cfg *config.Configuration) {
-	check := func(c auth.CredentialConfig, open func() error) {
-		cas, files := filesOfCredential(c)
-		unreadable := func(path string) bool { return fileperm.ReadableSecret(path) != nil }
-		if len(files) > 0 && !d.hasAny(cas) && !d.hasAny(files) && !slices.ContainsFunc(c.Files(), unreadable) {
-			if c.Kubeconfig != nil && len(files) > 1 {
-				files = files[1:] // the kubeconfig is whole, since it names them, and may have an edit
-			}
-			d.add(open(), files...)
-		}
-	}
 	for i := range cfg.Clusters {
 		c := &cfg.Clusters[i]
-		check(auth.CredentialConfig{Kubeconfig: &c.Kubeconfig}, func() error {
-			k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.Connection.Load, Files: c.Connection.Files, Name: c.Name})
-			if err == nil {
-				k.Close()
-			}
-			return err
-		})
+		k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.Connection.Load, Files: c.Connection.Files, Name: c.Name})
+		if err != nil {
+			d.addOfCredential(err, auth.CredentialConfig{Kubeconfig: &c.Kubeconfig})
+			continue
+		}
+		k.Close()
 	}
 	for _, c := range cfg.Credentials {
-		check(c, func() error {
-			opened, err := auth.OpenCredential(auth.CredentialOptions{Config: c})
-			if err == nil {
-				opened.Close()
-			}
-			return err
-		})
+		opened, err := auth.OpenCredential(auth.CredentialOptions{Config: c})
+		if err != nil {
+			d.addOfCredential(err, c)
+			continue
+		}
+		opened.Close()
 	}
 	for _, path := range cfg.Gossip.SecretKeyFiles {
 		if fileperm.ReadableSecret(path) == nil {
@@ -130,9 +117,25 @@ func (d damage) checkSecrets(cfg *config.Configuration) {
 	}
 }
 
+// addOfCredential records why a credential cannot be opened, unless one file's damage or permissions explain that.
+func (d damage) addOfCredential(problem error, c auth.CredentialConfig) {
+	cas, files := filesOfCredential(c)
+	unreadable := func(path string) bool { return fileperm.ReadableSecret(path) != nil }
+	if d.hasAny(cas) || d.hasAny(files) || slices.ContainsFunc(c.Files(), unreadable) {
+		return
+	}
+	if c.Kubeconfig != nil && len(files) > 1 {
+		files = files[1:] // the kubeconfig is whole, since it names them, and may have an edit
+	}
+	d.add(problem, files...)
+}
+
 // unsendable returns the damaged files, and the others of their credentials and clusters: a certificate must not meet
 // another one's key, nor a token another cluster.
 func (d damage) unsendable(dir string, cfg *config.Configuration) map[string]bool {
+	if len(d) == 0 {
+		return nil
+	}
 	paths := slices.Collect(maps.Keys(d))
 	addAll := func(files ...string) {
 		if d.hasAny(files) {

@@ -144,10 +144,14 @@ func (in *installation) cutShort(host, name string) {
 	write(in.t, in.path(host, name), text[:len(text)/2])
 }
 
+func (in *installation) caOf(host string) *pki.Pair {
+	ca := must(tls.X509KeyPair([]byte(in.read(host, authority.CertFile)), []byte(in.read(host, authority.KeyFile))))
+	return &pki.Pair{Certificate: ca.Leaf, Key: ca.PrivateKey.(crypto.Signer)}
+}
+
 // withClock returns the bundle that a sender writes whose clock is ahead by an offset.
 func (in *installation) withClock(sender string, text []byte, offset time.Duration) []byte {
-	ca := must(tls.X509KeyPair([]byte(in.read(sender, authority.CertFile)), []byte(in.read(sender, authority.KeyFile))))
-	issuer := &pki.Pair{Certificate: ca.Leaf, Key: ca.PrivateKey.(crypto.Signer)}
+	issuer := in.caOf(sender)
 	return changeBundle(text, func(b *bundle) {
 		for i, f := range b.Files {
 			if f.Name != "tls.crt" && f.Name != "relay.crt" {

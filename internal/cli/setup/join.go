@@ -97,6 +97,11 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		return r, err
 	}
 	r.Warnings = append(r.Warnings, cfg.AbsentUsers()...)
+	for _, c := range hostCertificates(cfg) {
+		if leaf := leafOf(contentOf(c.certFile)); leaf.Raw != nil && !isValid(leaf) {
+			r.Warnings = append(r.Warnings, c.certFile+" "+describeInvalid(leaf)+", and then update this host")
+		}
+	}
 	for _, name := range b.Damaged {
 		if !fileExists(in(name)) {
 			r.Warnings = append(r.Warnings, in(name)+" is missing, because the sender's copy is damaged: restore that, and update this host")

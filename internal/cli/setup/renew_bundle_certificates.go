@@ -34,7 +34,7 @@ func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x50
 		case isEarlier && (r.behind || r.received.Sender == nil):
 			return notNewer
 		case mayStay && !isValid(next):
-			r.fail("%s is kept, because the bundle's %s", c.certFile, describeInvalid(next))
+			r.fail("%s is kept, because the bundle's %s, and update again", c.certFile, describeInvalid(next))
 		case isEarlier:
 			r.warn("%s is kept, because the bundle's begins earlier: the bundle is old, or a clock is or was wrong", c.certFile)
 		default:
@@ -58,6 +58,6 @@ func isValid(c *x509.Certificate) bool {
 // describeInvalid completes a sentence about a certificate that is not valid now.
 func describeInvalid(c *x509.Certificate) string {
 	format := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-	return fmt.Sprintf("is valid only from %s to %s, and this host's time is %s: correct the clock of this host or of the sender, and try again",
+	return fmt.Sprintf("is valid only from %s to %s, and this host's time is %s: correct the clock of this host or of the sender",
 		format(c.NotBefore), format(c.NotAfter), format(time.Now()))
 }

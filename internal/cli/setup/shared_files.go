@@ -138,8 +138,11 @@ func renewableFiles(dir string, cfg *config.Configuration) map[string][]string {
 	}
 	renewable := make(map[string][]string)
 	for _, c := range credentials {
+		if c.Kubeconfig != nil && usercred.IsFile(c.Kubeconfig.Path) {
+			continue
+		}
 		_, files := filesOfCredential(c)
-		files = slices.DeleteFunc(files, func(path string) bool { return written[path] || usercred.IsFile(path) || !isInside(dir, path) })
+		files = slices.DeleteFunc(files, func(path string) bool { return written[path] || !isInside(dir, path) })
 		for _, path := range files {
 			renewable[path] = files
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -125,7 +126,7 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 		return err
 	}
 	steps := []string{applyRoles(o.ClusterRole, r.Result), "Remove the administrator's kubeconfig from this machine."}
-	others := otherHostsOf(ctx, r.Configuration, r.Config)
+	others := otherHostsOf(ctx, r.Configuration, cmp.Or(r.Original, r.Config))
 	r.Configuration = socketunit.Resolve(ctx, r.Configuration)
 	var text string
 	if o.Replace {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -48,7 +49,7 @@ kuberelay hosts update`,
 			if err != nil {
 				return err
 			}
-			others := otherHostsOf(ctx, r.Configuration, r.Config)
+			others := otherHostsOf(ctx, r.Configuration, cmp.Or(r.Original, r.Config))
 			writeOutcome(s, append(r.Warnings, others.warnings...), removedCluster(o.Name, r, others))
 			return errors.Join(reloadUnlessCopy(ctx, s, r.Config, r.Original), undecidedError(r.Deletion, r.Config))
 		},

@@ -26,6 +26,7 @@ func TestACopyIsKnownIfTheProcessGotARelativePath(t *testing.T) {
 	draft := filepath.Join(t.TempDir(), "config.yaml")
 	write(t, draft, read(t, h.path("config.yaml")))
 	expectRun(t, 1, "is a copy of "+h.path("config.yaml"), "users", "remove", "alice", "--revoke", "--config="+draft)
+	expectRun(t, 0, "kuberelay hosts update --config="+h.path("config.yaml"), "users", "remove", "alice", "--config="+draft)
 }
 
 func TestAnOffboardingNamesTheSecretsThatItHasLeft(t *testing.T) {

@@ -372,9 +372,13 @@ func keepsAnEditInBetween(t *testing.T, e editor, files []string) {
 		if diff := cmp.Diff(want, e.files(t)); diff != "" {
 			t.Error(diff)
 		}
-		e.succeed(t)
+		if e.overwrites == "" {
+			e.succeed(t)
+		} else if r := e.run(t); r.code != exitFailure || !strings.Contains(r.stderr, "its version of") {
+			t.Errorf("the edit is not reported as kept: %+v", r)
+		}
 	}
-	if e.overwrites == "" && !strings.Contains(read(t, path), "meanwhile") {
+	if !strings.Contains(read(t, path), "meanwhile") {
 		t.Error("the edit is lost")
 	}
 }

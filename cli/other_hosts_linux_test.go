@@ -44,7 +44,7 @@ func TestAUserIsOffboardedInEitherOrder(t *testing.T) {
 	first.expect(0, "is refused", "revoke bob")
 	wantNone(t, first.expect(0, "Removed bob", "users remove bob"), "still serve", "revoke bob")
 
-	const remedy = "hosts update there, which overwrites"
+	const remedy = "hosts update there, which says"
 	second.awaitStatus(remedy, true)
 	second.expect(0, remedy, "reload")
 	second.expect(0, "\n  clients removed: alice, bob\n", "renew --with-config "+first.bundleFor(second))
@@ -84,7 +84,8 @@ func TestNoAdviceNamesARemovedHost(t *testing.T) {
 	third.expect(exitDegraded, "was removed from the installation", "status --strict")
 
 	wantNone(t, first.expect(0, "kuberelay hosts update", "users add bob"), third.address)
-	wantNone(t, first.expect(1, "Asking "+second.address, "hosts update --ssh=false"), third.address)
+	wantNone(t, first.expect(1, "(?s)no longer lists it.*Asking "+second.address, "hosts update --ssh=false"), "Asking "+third.address)
+	wantNone(t, read(t, first.path("host.yaml")), third.address)
 	stop()
 	wantNone(t, first.expect(0, "kuberelay hosts update", "users remove bob"), third.address)
 

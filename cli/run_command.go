@@ -91,7 +91,7 @@ func keepSaved(s streams, files *runfiles.Directory) error {
 	all, err := files.KeepSaved()
 	for _, kept := range all {
 		fmt.Fprintf(s.err, "warning: the command has saved a server or credential in its temporary kubeconfig, and not in yours; "+
-			"it is kept in %s: use that file with --kubeconfig, or delete it\n", kept.Path)
+			"it is kept in %s: copy what you need from that file, and delete it\n", kept.Path)
 		if kept.NotAtHome != nil {
 			fmt.Fprintf(s.err, "warning: a reboot may delete that file, so move it; it could not be written to ~/.kube: %v\n", kept.NotAtHome)
 		}

@@ -62,7 +62,7 @@ func TestADamagedRecordOfStartingClustersIsNotSent(t *testing.T) {
 	m := newTeam(t)
 	write(t, m.path("start-clusters.json"), `{"ci": "prod",}`)
 	m.expect(0, "warning: .*start-clusters.json.*restore the file from another host", "check")
-	m.update(1, "(?s): updated.*start-clusters.json is damaged", "")
+	m.update(1, "(?s)start-clusters.json is damaged.*: updated", "")
 	wantNoFile(t, m.second.path("start-clusters.json"))
 	m.expect(1, "start-clusters.json.*restore the file from another host", "hosts add --replace "+m.second.address)
 }
@@ -73,7 +73,7 @@ func TestAHostThatKeepsItsEditSaysWhomItStillServes(t *testing.T) {
 	m.update(0, ": updated", "")
 	write(t, m.second.path("config.yaml"), read(t, m.second.path("config.yaml"))+"# stray\n")
 	m.expect(0, "Removed", "users remove ci")
-	wantNone(t, m.update(1, "(?s)has reloaded.*: partly updated.*config.yaml\nOnly that host still serves: ci\n.*--force "+m.second.address+" --ssh=", ""),
+	wantNone(t, m.update(1, "(?s)has reloaded.*config.yaml\nOnly that host still serves: ci\n.*--force "+m.second.address+" --ssh=.*: partly updated", ""),
 		"kuberelay kept")
 	m.want("ci", 401, 200)
 	m.update(0, "This host agrees", "--force "+m.second.address)

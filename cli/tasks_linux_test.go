@@ -159,13 +159,15 @@ func TestNothingIsRevokedOrSentFromAStoppedOrJoinedHost(t *testing.T) {
 
 func TestHostsUpdateSendsNothingThatThisHostRefuses(t *testing.T) {
 	m := newTeam(t)
-	for file, damage := range map[string][2]string{
-		"config.yaml":     {"/prod.token", "/missing.token"},
-		"prod.kubeconfig": {"kind: Config", "kind: ["},
-	} {
-		m.replaceIn(file, damage[0], damage[1])
-		wantNone(t, m.update(1, "no host was updated|cannot update", ""), "Sending")
-		m.replaceIn(file, damage[1], damage[0])
+	m.replaceIn("config.yaml", "/prod.token", "/missing.token")
+	wantNone(t, m.update(1, "no host was updated", ""), "Sending")
+	m.replaceIn("config.yaml", "/missing.token", "/prod.token")
+
+	good := read(t, m.second.path("prod.kubeconfig"))
+	m.replaceIn("prod.kubeconfig", "kind: Config", "kind: [")
+	m.update(1, "prod.kubeconfig is damaged, so it is not sent", "")
+	if read(t, m.second.path("prod.kubeconfig")) != good {
+		t.Error("the damaged kubeconfig was sent")
 	}
 	m.update(1, "there is no host", "typo.example.org")
 	m.expect(exitUsage, "--ssh is empty", "hosts update --ssh=")

@@ -156,7 +156,7 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *use
 	if err != nil {
 		return errors.Join(err, kubeconfig.undo())
 	}
-	others := otherHostsOf(ctx, r.Configuration, r.Config)
+	others := otherHostsOf(ctx, r.Configuration, cmp.Or(r.Original, r.Config))
 	revoked := revokedNameWarnings(ctx, r.Configuration, r.Config, r.Client)
 	writeOutcome(s, slices.Concat(r.Warnings, kubeconfig.warnings, revoked, others.warnings), addedUser(o, r, kubeconfig, others))
 	return reloadUnlessCopy(ctx, s, r.Config, r.Original)

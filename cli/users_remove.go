@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func removeUser(ctx context.Context, s streams, o setup.RemoveUserOptions) error
 		return err
 	}
 	certificates := remainingCertificates(ctx, &r)
-	others := otherHostsOf(ctx, r.Configuration, r.Config)
+	others := otherHostsOf(ctx, r.Configuration, cmp.Or(r.Original, r.Config))
 	writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates)
 	return errors.Join(reloadUnlessCopy(ctx, s, r.Config, r.Original), undecidedError(r.Deletion, r.Config))
 }
@@ -134,7 +135,7 @@ func revokeAdvice(ctx context.Context, r setup.RemovedUser) string {
 		where = ", on one of those, because kuberelay does not respond here"
 	}
 	return fmt.Sprintf("The other hosts still serve %s until they are updated. If the user is leaving, lock them out of all hosts now%s:\n"+
-		"  kuberelay revoke %s%s\n", r.Grants[0].Name, where, message.ShellWord(r.Client), configFlag(r.Config))
+		"  kuberelay revoke %s%s\n", r.Grants[0].Name, where, message.ShellWord(r.Client), configFlag(cmp.Or(r.Original, r.Config)))
 }
 
 // cleanUpGrant returns the steps that remove what is left of a grant in its cluster.

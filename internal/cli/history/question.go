@@ -65,8 +65,8 @@ func FindKept(output []byte) (_ Kept, found bool) {
 	return findLine(output, keptPrefix, func(k Kept) bool { return !k.IsEmpty() })
 }
 
-// Describe lists what is kept, in lines that are safe for a terminal.
-func (k Kept) Describe() string {
+// Describe lists what a host has kept, in lines that are safe for a terminal.
+func (k Kept) Describe(host string) string {
 	var lines []string
 	for _, path := range k.Files {
 		lines = append(lines, "its version of "+path)
@@ -79,7 +79,7 @@ func (k Kept) Describe() string {
 		b.WriteString("  " + message.OneLine(line) + "\n")
 	}
 	if len(k.Clients) > 0 {
-		b.WriteString("Only that host still serves: " + message.OneLine(strings.Join(k.Clients, ", ")) + "\n")
+		b.WriteString("Only " + host + " still serves: " + message.OneLine(strings.Join(k.Clients, ", ")) + "\n")
 	}
 	return b.String()
 }

@@ -147,9 +147,18 @@ func (u *Update) refusal(own history.State, ahead []history.Reply) error {
 	} else {
 		fmt.Fprintf(&b, "Otherwise, take over on one of them that you trust. %s\n"+
 			"Repeat there what you have changed here, and run there: kuberelay hosts update%s\n"+
-			"If this host then keeps its own changes, overwrite it from there: kuberelay hosts update --force %s%s\n"+
-			"To undo their updates on purpose, add --force here.\n", getKey, flags, message.ShellWord(u.Own.Name), u.ConfigFlag)
+			"If this host then keeps its own changes, overwrite it from there: kuberelay hosts update --force %s%s\n",
+			getKey, flags, message.ShellWord(u.Own.Name), u.ConfigFlag)
 	}
+	var names []string
+	for _, r := range ahead {
+		names = append(names, r.Host)
+	}
+	force := u.forceCommand(names...)
+	if u.NewAuthority {
+		force += " --new-authority"
+	}
+	fmt.Fprintf(&b, "To undo their updates on purpose, as when they have missed a rollback, run here: %s\n", force)
 	b.WriteString("See docs/changes.md#if-an-update-is-refused")
 	return errors.New(b.String())
 }

@@ -44,7 +44,7 @@ func (u *Update) updateHost(ctx context.Context, p config.HostPeer) error {
 
 // explainKept says what a host has kept, and how to make the hosts agree.
 func (u *Update) explainKept(host string, kept history.Kept) string {
-	text := host + " has taken the update, but keeps what this host has never had:\n" + kept.Describe()
+	text := host + " has taken the update, but keeps what this host has never had:\n" + kept.Describe("that host")
 	for _, p := range kept.Peers {
 		text += fmt.Sprintf("If that is your host, list it here, and update again: kuberelay hosts add --replace %s --address=%s%s > /dev/null\n",
 			message.ShellWord(message.OneLine(p.Name)), message.ShellWord(message.OneLine(p.Address)), u.ConfigFlag)

@@ -212,7 +212,7 @@ func TestUpdate(t *testing.T) {
 		},
 		"one host with a later update stops all": {
 			func(in *installation) { in.onAsk = replying(map[string]string{"b": "a", "c": "ab"}) },
-			nil, "backup:\n  c: last update 2000-01-01 00:00 UTC\nFirst .*must not get the CA key.*one of them that you trust.*add --force here", 0,
+			nil, "backup:\n  c: last update 2000-01-01 00:00 UTC\nFirst .*must not get the CA key.*one of them that you trust.*run here: kuberelay hosts update --force c\n", 0,
 		},
 		"a second CA key is reported": {
 			func(in *installation) {

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -117,6 +118,9 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	}
 	return r, nil
 }
+
+// isNeededToJoin reports whether a new host cannot do without a file. One user's credential concerns only that user.
+func isNeededToJoin(name string) bool { return name != portsFile && !usercred.IsFile(name) }
 
 // readHostConfiguration is like readConfiguration, but fails if the configuration has no host file.
 func readHostConfiguration(path string) ([]byte, *config.Configuration, error) {

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"fmt"
+	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -29,8 +30,8 @@ func withKeptContext(cfg *config.Configuration, path string, content []byte) ([]
 }
 
 // contextWarnings names the kubeconfigs whose context is in doubt.
-func contextWarnings(cfg *config.Configuration) (warnings []string) {
-	for _, path := range cfg.KeptContexts.Kubeconfigs() {
+func (b *bundle) contextWarnings(cfg *config.Configuration) (warnings []string) {
+	for _, path := range slices.DeleteFunc(cfg.KeptContexts.Kubeconfigs(), b.leavesOut) {
 		if _, doubt := cfg.KeptContexts.Compare(path); doubt != nil {
 			warnings = append(warnings, doubt.Error())
 		}
@@ -40,7 +41,7 @@ func contextWarnings(cfg *config.Configuration) (warnings []string) {
 
 // checkContexts returns an error if a host that joins with the bundle may use another context than this host.
 func (b *bundle) checkContexts(cfg *config.Configuration) error {
-	for _, path := range cfg.KeptContexts.Kubeconfigs() {
+	for _, path := range slices.DeleteFunc(cfg.KeptContexts.Kubeconfigs(), b.leavesOut) {
 		difference, doubt := cfg.KeptContexts.Compare(path)
 		if doubt != nil {
 			return doubt

@@ -176,10 +176,13 @@ func (b *bundle) leaveOut(name string) {
 
 // foreignNeeds returns the paths that the operator must provide, apart from those of damaged files.
 func (b *bundle) foreignNeeds() []string {
-	return slices.DeleteFunc(slices.Clone(b.Needs), func(path string) bool {
-		name, _ := b.name(path)
-		return slices.Contains(b.Damaged, name)
-	})
+	return slices.DeleteFunc(slices.Clone(b.Needs), b.leavesOut)
+}
+
+// leavesOut reports whether the bundle lacks a file because of damage.
+func (b *bundle) leavesOut(path string) bool {
+	name, _ := b.name(path)
+	return slices.Contains(b.Damaged, name)
 }
 
 var loopbackServer = lazyregexp.New(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+	"unicode"
 
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -159,6 +160,13 @@ func (d damage) unsendable(dir string, cfg *config.Configuration) map[string]boo
 // describe says that a file is not sent, and what to do.
 func (d damage) describe(path string) string {
 	return fmt.Sprintf("%s is damaged, so it is not sent: %v. Restore it, for example from another host", path, d[path])
+}
+
+// isCutShort reports whether a text is only the beginning of another, and ends within a word, as no edit would.
+func isCutShort(text, whole []byte) bool {
+	text = bytes.TrimSpace(text)
+	rest, isPrefix := bytes.CutPrefix(bytes.TrimSpace(whole), text)
+	return isPrefix && len(rest) > 0 && !unicode.IsSpace(rune(rest[0]))
 }
 
 // hasExpired reports whether text is a token or a certificate that has expired, or a kubeconfig with only such ones.

@@ -4,7 +4,9 @@ import (
 	"os"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
@@ -13,7 +15,7 @@ func TestATokenThatTheClusterRefusesStopsNoUpdate(t *testing.T) {
 	in := newInstallation(t)
 	good := in.read(bastion2, "prod.token")
 	in.api.Handle("GET /api", fakeapi.Text(401, ""))
-	write(t, in.path(bastion1, "prod.token"), good[:len(good)/2])
+	write(t, in.path(bastion1, "prod.token"), "revoked")
 	in.addUser(bastion1, "ci")
 	r := must(in.install(bastion2, in.bundleFor2()))
 	if !mentions(r.Failures, "prod.token is kept") || in.read(bastion2, "prod.token") != good || !in.hasUser(bastion2, "ci") {
@@ -90,5 +92,34 @@ func TestAHostOfV015GetsNoBundleThatDeletesItsStartingClusters(t *testing.T) {
 	running := loneProcess(hashOfFile(in.on(bastion1))).status()
 	if _, err := (Sender{in.config}).Bundle(t.Context(), running, hostupdate.Receiver{Name: bastion2}); !mentions(err, startsFile) {
 		t.Error(err)
+	}
+}
+
+func TestATokenThatIsCutShortReplacesNoWholeOne(t *testing.T) {
+	for _, name := range []string{davesFile, jobsFile, "prod.token"} {
+		in := newInstallation(t)
+		in.storeCredential(bastion1, "a-token-that-is-long-enough")
+		write(t, in.path(bastion1, "prod.token"), "another-one-that-is")
+		must(0, in.update(bastion1, false))
+		good := in.read(bastion1, name)
+		write(t, in.path(bastion1, name), good[:len(good)-3])
+		if err := in.update(bastion1, false); err == nil || in.read(bastion2, name) != good {
+			t.Errorf("%s spreads: %v", name, err)
+		}
+		write(t, in.path(bastion1, name), good)
+		write(t, in.path(bastion2, name), good[:len(good)-4])
+		if err := in.update(bastion1, false); err != nil || in.read(bastion2, name) != good {
+			t.Errorf("%s is not repaired: %v", name, err)
+		}
+	}
+}
+
+func TestABundleLeavesOutAKubeconfigThatHasLostItsKeptContext(t *testing.T) {
+	in := newInstallation(t)
+	must(new(keptcontext.Saver).Save(must(config.Load(in.on(bastion1))).KeptContexts))
+	write(t, in.path(bastion1, davesFile), "")
+	bundle, added, err := add(t, AddOptions{Config: in.config, Name: bastion2, Replace: true})
+	if bundle == nil || len(added.LeftOut) != 1 {
+		t.Error(added, err)
 	}
 }

@@ -130,8 +130,15 @@ func (in *installation) removeUser(host, name string) {
 
 func (in *installation) storeCredential(host, token string) {
 	must(0, os.MkdirAll(filepath.Dir(in.path(host, davesFile)), 0o755))
-	write(in.t, in.path(host, davesFile), `{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
-  clusters: [{name: c, cluster: {server: "https://prod.example.org"}}], users: [{name: u, user: {token: "`+token+`"}}]}`)
+	write(in.t, in.path(host, davesFile), `apiVersion: v1
+kind: Config
+current-context: c
+contexts: [{name: c, context: {cluster: c, user: u}}]
+clusters: [{name: c, cluster: {server: "https://prod.example.org"}}]
+users:
+- name: u
+  user:
+    token: `+token+"\n")
 }
 
 // comment appends a comment to a YAML file, as an editor would.

@@ -42,10 +42,7 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		return r, err
 	}
 	r.Host = b.host()
-	b.Needs = slices.DeleteFunc(b.Needs, func(path string) bool {
-		name, _ := b.name(path)
-		return slices.Contains(b.Damaged, name) && !isNeededToJoin(name)
-	})
+	b.Needs = slices.DeleteFunc(b.Needs, func(path string) bool { return b.leavesOut(path) && usercred.IsFile(path) })
 	layout := Layout{Config: b.ConfigDirectory, Run: b.RunDirectory, Log: b.LogDirectory, State: b.StateDirectory}
 	switch {
 	case o.Dir != "":
@@ -126,9 +123,6 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		saveRecord(layout.Config, layout.Owner, history.Record{}, b.firstRecord(layout.Config)))
 	return r, nil
 }
-
-// isNeededToJoin reports whether a new host cannot do without a file. One user's credential concerns only that user.
-func isNeededToJoin(name string) bool { return name != portsFile && !usercred.IsFile(name) }
 
 // unusableConfiguration explains why a bundle's configuration cannot be parsed.
 func unusableConfiguration(err error) error {

@@ -106,7 +106,7 @@ func (r *renewal) takeFiles(ctx context.Context, b *bundle, bundled map[string]b
 	if r.takesConfig() {
 		r.takeConfiguration(b.Config.Content)
 	}
-	if !r.WithConfig {
+	if !r.WithConfig && !b.Report { // kuberelay hosts update sends the configuration next
 		r.warnOfDifferences(b, differing)
 	}
 	return nil
@@ -133,6 +133,8 @@ func (r *renewal) takeFile(path string, f bundleFile, isToken bool) {
 		r.keep(path)
 	case reason != "":
 		r.warn("%s is kept, because %s", path, reason)
+	case (isToken || usercred.IsFile(path)) && r.hasWholeToken(path):
+		r.fail(cutTokenFailure, path)
 	case isToken:
 		r.replaceToken(path, string(f.Content))
 	default:

@@ -64,6 +64,10 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 		return nil
 	}
 	delete(bundled, tokenFile)
+	if r.hasWholeToken(tokenFile) {
+		r.fail(cutTokenFailure, tokenFile)
+		return nil
+	}
 	sameServer := reflect.DeepEqual(server, ours.Clusters[name])
 	if sameServer && errors.Is(checkToken(ctx, server, textfile.Value(token)), errTokenRefused) {
 		r.fail("%s is kept, because %s refuses the bundle's token (401): run kuberelay renew --kubeconfig on the host with the CA key",

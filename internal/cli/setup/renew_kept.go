@@ -103,7 +103,7 @@ func (r *renewal) hasEdit(path string) bool {
 		return false
 	case bytes.Equal(current, next), len(bytes.TrimSpace(current)) == 0: // a killed command can leave an empty file
 		return false
-	case usercred.IsFile(path) && hasExpired(current) && !hasExpired(next):
+	case usercred.IsFile(path) && (isCutShort(current, next) || hasExpired(current) && !hasExpired(next)):
 		return false
 	}
 	return r.isUnsent(path)
@@ -128,11 +128,7 @@ func (r *renewal) hasSendersVersion(path string) bool {
 // credential stay together. A longer lifetime is no reason to keep a credential, which may have been revoked.
 func (r *renewal) whyStays(path string) string {
 	files := r.renewable[path]
-	isUnusable := func(path string) bool {
-		current := contentOf(path)
-		isCutShort := len(current) < len(bytes.TrimSpace(r.content[path])) && bytes.HasPrefix(r.content[path], current)
-		return r.damage[path] != nil || isCutShort
-	}
+	isUnusable := func(path string) bool { return r.damage[path] != nil || isCutShort(contentOf(path), r.content[path]) }
 	isChanged := func(path string) bool {
 		base := r.own.Files[r.nameOf(path)]
 		return r.content[path] != nil && base.Last().Hash != checksum(r.content[path])
@@ -148,6 +144,14 @@ func (r *renewal) whyStays(path string) string {
 		return ""
 	}
 	return "it was replaced on this host, and has not changed on the sender"
+}
+
+const cutTokenFailure = "%s is kept, because the sender's copy is cut short: restore that from this host"
+
+// hasWholeToken reports whether the bundle has only the beginning of this host's file with a token. No check of the
+// sender's can tell that from a whole token.
+func (r *renewal) hasWholeToken(path string) bool {
+	return !r.received.Force && r.damage[path] == nil && isCutShort(r.content[path], contentOf(path))
 }
 
 // findOtherUsers compares the configuration that stays with the bundle's. It returns the clients that only this host

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -36,6 +37,9 @@ func (r *renewal) noteTakenFiles() (hasAll bool) {
 		if r.own.Files[name] != nil && !isSendersVersion {
 			r.own.Files[name] = r.own.Files[name].As(checksum(f.content))
 		}
+	}
+	if r.received.Force && r.WithConfig { // the sender has never had what it has no log of
+		maps.DeleteFunc(r.own.Files, func(name string, _ history.Log) bool { return !fileExists(r.pathOf(name)) })
 	}
 	hasAll = true
 	for name, sent := range r.sent.Files {

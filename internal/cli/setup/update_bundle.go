@@ -110,7 +110,7 @@ func (s Sender) Bundle(ctx context.Context, running admin.Status, to hostupdate.
 		b.Force = to.Force
 		b.Report = true
 		result.LeftOut = leftOut
-		result.Warnings = slices.Concat(b.unsentWarnings(f.cfg), contextWarnings(f.cfg), b.contentWarnings(), b.addRecord(),
+		result.Warnings = slices.Concat(b.unsentWarnings(f.cfg), b.contextWarnings(f.cfg), b.contentWarnings(), b.addRecord(),
 			b.addHistory(f, running.Config))
 		result.Text, err = b.encode()
 		return err

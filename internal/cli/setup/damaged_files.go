@@ -21,6 +21,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -124,6 +126,11 @@ func (d damage) addOfCredential(problem error, c auth.CredentialConfig) {
 	unreadable := func(path string) bool { return fileperm.ReadableSecret(path) != nil }
 	if d.hasAny(cas) || d.hasAny(files) || slices.ContainsFunc(c.Files(), unreadable) {
 		return
+	}
+	if errors.As(problem, new(*keptcontext.DoubtError)) {
+		if k, err := kubeconfigfile.Load(files[0]); err == nil && len(k.Contexts) > 0 && len(k.AuthInfos) > 0 {
+			return // the file is whole, and only the choice of its context is in doubt
+		}
 	}
 	if c.Kubeconfig != nil && len(files) > 1 {
 		files = files[1:] // the kubeconfig is whole, since it names them, and may have an edit

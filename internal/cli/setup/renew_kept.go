@@ -41,6 +41,9 @@ func (r *renewal) compare(b *bundle) {
 	var warnings []string
 	c.saved, warnings = readRecord(r.dir)
 	r.Warnings = append(r.Warnings, warnings...)
+	if warnings != nil { // with empty logs, the host keeps each content that the sender has never had
+		c.saved.Versions = new(history.Versions)
+	}
 	c.own = newVersionNotes(c.saved, b.Config.Name, loadedVersions(r.siblings.running, r.Config))
 	c.sent = b.Versions.Clone()
 	c.overwrite = b.Force || b.Versions == nil || c.own.first

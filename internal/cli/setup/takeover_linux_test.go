@@ -186,10 +186,16 @@ func TestADamagedHistoryIsAWarning(t *testing.T) {
 	in := newInstallation(t)
 	in.addUser(bastion1, "ci")
 	write(t, in.path(bastion2, history.File), "{")
-	if r, err := in.install(bastion2, newBundle(t, in.on(bastion1), bastion2)); err != nil || !mentions(r.Warnings, "updates.json cannot be used") {
+	in.storeCredential(bastion2, "only-here")
+	r, err := in.install(bastion2, newBundle(t, in.on(bastion1), bastion2))
+	if err != nil || !mentions(r.Warnings, "updates.json cannot be used") {
 		t.Error(r.Warnings, err)
 	}
-	if in.read(bastion2, history.File) != in.read(bastion1, history.File) {
+	if !in.hasUser(bastion2, "ci") || !mentions(in.read(bastion2, davesFile), "only-here") {
+		t.Errorf("the update is not taken, or the edit is lost: %q", r)
+	}
+	must(0, in.update(bastion1, true))
+	if must(history.Read(in.path(bastion2, ""))).History.Last() != must(history.Read(in.path(bastion1, ""))).History.Last() {
 		t.Error("the damaged history is not replaced")
 	}
 }

@@ -12,9 +12,10 @@ import (
 func TestPrintedCommandsQuoteAPathOnce(t *testing.T) {
 	const dir = "/Application Support"
 	file := filepath.Join(dir, "config.yaml")
-	r := setup.Result{Configuration: &config.Configuration{Clients: []config.Client{{Name: "alice"}}}, Host: new(config.Host)}
-	r.Config = file
-	r.ClientKubeconfig = filepath.Join(dir, "kubeconfig")
+	r := setup.Result{
+		Configuration: &config.Configuration{Clients: []config.Client{{Name: "alice"}}}, Host: new(config.Host),
+		Config: file, ClientKubeconfig: filepath.Join(dir, "kubeconfig"),
+	}
 	var f initFlags
 	f.Users = []string{"alice"}
 	advice := f.outcome(r) + restartCommand(file) + (&control{config: file}).flags(newRBAC(streams{}))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
@@ -44,22 +45,24 @@ func (u *Update) updateHost(ctx context.Context, p config.HostPeer) error {
 
 // explainKept says what a host has kept, and how to make the hosts agree.
 func (u *Update) explainKept(host string, kept history.Kept) string {
-	text := host + " has taken the update, but keeps what this host has never had:\n" + kept.Describe("that host")
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s has taken the update, but keeps what this host has never had:\n%s", host, kept.Describe("that host"))
 	for _, p := range kept.Peers {
-		text += fmt.Sprintf("If that is your host, list it here, and update again: kuberelay hosts add --replace %s --address=%s%s > /dev/null\n",
+		fmt.Fprintf(&b, "If that is your host, list it here, and update again: kuberelay hosts add --replace %s --address=%s%s > /dev/null\n",
 			message.ShellWord(message.OneLine(p.Name)), message.ShellWord(message.OneLine(p.Address)), u.ConfigFlag)
 	}
-	return text + "Repeat here what you want to keep, and then overwrite that host: " + u.forceCommand(host) +
-		"\nSee docs/changes.md#if-a-host-keeps-something"
+	fmt.Fprintf(&b, "Repeat here what you want to keep, and then overwrite that host: %s\n", u.forceCommand(host))
+	b.WriteString("See docs/changes.md#if-a-host-keeps-something")
+	return b.String()
 }
 
 // forceCommand returns the command that overwrites the named hosts.
 func (u *Update) forceCommand(hosts ...string) string {
-	command := "kuberelay hosts update --force"
+	words := []string{"kuberelay hosts update --force"}
 	for _, host := range hosts {
-		command += " " + message.ShellWord(host)
+		words = append(words, message.ShellWord(host))
 	}
-	return command + u.SSHFlags + u.ConfigFlag
+	return strings.Join(words, " ") + u.SSHFlags + u.ConfigFlag
 }
 
 // send pipes a new bundle to kuberelay renew on a host, and returns what the host has kept.

@@ -134,7 +134,7 @@ func (r *renewal) takeFile(path string, f bundleFile, isToken bool) {
 	case reason != "":
 		r.warn("%s is kept, because %s", path, reason)
 	case (isToken || usercred.IsFile(path)) && r.hasWholeToken(path):
-		r.fail(cutTokenFailure, path)
+		r.fail(cutShortFailure, path)
 	case isToken:
 		r.replaceToken(path, string(f.Content))
 	default:

@@ -65,7 +65,7 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	}
 	delete(bundled, tokenFile)
 	if r.hasWholeToken(tokenFile) {
-		r.fail(cutTokenFailure, tokenFile)
+		r.fail(cutShortFailure, tokenFile)
 		return nil
 	}
 	sameServer := reflect.DeepEqual(server, ours.Clusters[name])

@@ -149,7 +149,7 @@ func (r *renewal) whyStays(path string) string {
 	return "it was replaced on this host, and has not changed on the sender"
 }
 
-const cutTokenFailure = "%s is kept, because the sender's copy is cut short: restore that from this host"
+const cutShortFailure = "%s is kept, because the sender's copy is cut short: restore that from this host"
 
 // hasWholeToken reports whether the bundle has only the beginning of this host's file with a token. No check of the
 // sender's can tell that from a whole token.

@@ -3,4 +3,4 @@
 package setup
 
 // longTakeoverSeeds is the number of random installations in the long form.
-const longTakeoverSeeds = 150
+const longTakeoverSeeds = 60

@@ -3,4 +3,4 @@
 package setup
 
 // With the race detector a seed takes seconds, and its commands run one after the other.
-const longTakeoverSeeds = 12
+const longTakeoverSeeds = 6

@@ -40,3 +40,15 @@ func TestWithoutAHomeThereIsNoCache(t *testing.T) {
 		t.Errorf("%q, %v", dir, err)
 	}
 }
+
+func TestTheKubeDirectoryIsInOnesOwnHome(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	if dir, err := KubeDirectory(); dir != filepath.Join(home, ".kube") || err != nil {
+		t.Error(dir, err)
+	}
+	t.Setenv("HOME", "")
+	if dir, err := KubeDirectory(); err == nil {
+		t.Errorf("%s, without a home", dir)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -300,4 +301,14 @@ func TestAPersonDoesNotInheritThePolicyOfPrograms(t *testing.T) {
 			}
 		})
 	}
+}
+
+var refuserLine = regexp.MustCompile(`(?m)^  (\S+): last update `)
+
+// refusers returns the hosts that the error of an update lists.
+func refusers(err error) (hosts []string) {
+	for _, match := range refuserLine.FindAllStringSubmatch(fmt.Sprint(err), -1) {
+		hosts = append(hosts, match[1])
+	}
+	return hosts
 }

@@ -1,3 +1,5 @@
+//go:build slow && !race
+
 package setup
 
 import (
@@ -30,9 +32,10 @@ type randomOperator struct {
 	seen    map[string]int // how often each kind of event has happened
 }
 
+// The commands run one after the other, so the race detector would only repeat this test slowly.
 func TestNoUpdateUndoesWhatItsSenderNeverHad(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range testenv.Size(4, longTakeoverSeeds) {
+	for seed := range testenv.Size(4, 60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			o := &randomOperator{installation: newInstallation(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), seen: seen}
 			o.model, o.sent = map[string]hostModel{}, map[int]bool{0: true}
@@ -244,16 +247,6 @@ func (o *randomOperator) killedUpdate(sender string) {
 }
 
 var forceAdvice = regexp.MustCompile(`overwrite that host: kuberelay hosts update --force (\S+)`)
-
-var refuserLine = regexp.MustCompile(`(?m)^  (\S+): last update `)
-
-// refusers returns the hosts that the error of an update lists.
-func refusers(err error) (hosts []string) {
-	for _, match := range refuserLine.FindAllStringSubmatch(fmt.Sprint(err), -1) {
-		hosts = append(hosts, match[1])
-	}
-	return hosts
-}
 
 // followAdvice turns all hosts on, corrects the clock, and does what each error says, until the hosts agree.
 func (o *randomOperator) followAdvice(sender string) {

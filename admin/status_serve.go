@@ -21,7 +21,8 @@ type ConfigStatus struct {
 	LastReload *ReloadStatus `json:"lastReload,omitempty"` // absent before the first reload
 	// ChangedAt is when a reload last changed Hash. Before the first, it is the file's time.
 	ChangedAt time.Time `json:"changedAt,omitzero"`
-	// FileVersions are the last 20 versions of the file that this process has loaded, the oldest first.
+	// FileVersions are the last 20 versions of the file and of the gossip keys' files that this process has loaded,
+	// the oldest first.
 	FileVersions []FileVersion `json:"fileVersions,omitempty"`
 	// HostFile is the path of host.yaml, if there is one.
 	HostFile string `json:"hostFile,omitempty"`
@@ -33,10 +34,11 @@ type ConfigStatus struct {
 	KeptContexts []KeptContext `json:"keptContexts,omitempty"`
 }
 
-// FileVersion is one content of the configuration file.
+// FileVersion is one content of a file.
 type FileVersion struct {
-	FileHash string    `json:"fileHash"` // SHA-256 of the file, in hex
-	LoadedAt time.Time `json:"loadedAt"` // when it replaced the previous version
+	KeyFile  string    `json:"keyFile,omitempty"` // the path of a gossip key's file; absent for the configuration file
+	FileHash string    `json:"fileHash"`          // SHA-256 of the file, in hex
+	LoadedAt time.Time `json:"loadedAt"`          // when it replaced the previous version
 }
 
 // KeptContext is a kubeconfig that the configuration names without a context, and whose current context has changed.

@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
@@ -91,6 +92,14 @@ func TestAFileThatBothProcessesHaveLoadedIsNoEdit(t *testing.T) {
 	load(m.teamHost, "# deployed\n")
 	load(m.second, "# deployed\n")
 	load(m.teamHost, "# edited\n")
+	m.update(0, ": updated", "")
+
+	key := gossip.NewKey()
+	for _, h := range []teamHost{m.teamHost, m.second} {
+		write(t, h.path("gossip.key"), key)
+		h.expect(0, "Reloaded", "reload --force")
+	}
+	write(t, m.path("gossip.key"), gossip.NewKey())
 	m.update(0, ": updated", "")
 
 	load(m.teamHost, "# deployed again\n")

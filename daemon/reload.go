@@ -42,15 +42,15 @@ func newReloader(b *base, h *host, e *enforce.Enforcer, f factories) *reloader {
 	r.mu = lock.New("a reload", reloadTimeout, b.pulse.Of(stuckReload).Beat("a reload in progress"))
 	hash := cmp.Or(b.initial.FileHash, hashFile(b.options.ConfigFile))
 	now := time.Now()
-	r.state.Store(&reloadState{loaded: now, hash: hash, versions: []admin.FileVersion{{FileHash: hash, LoadedAt: now}}})
+	r.state.Store(&reloadState{loaded: now, hash: hash, versions: withFileVersions(nil, b.initial, hash, now)})
 	return r
 }
 
 // reloadState describes the configuration file in force, and the last attempt to replace it. It is
 // immutable.
 type reloadState struct {
-	hash     string              // of the file in force
-	versions []admin.FileVersion // the last one is in force
+	hash     string // of the file in force
+	versions []admin.FileVersion
 	loaded   time.Time
 	at       time.Time // of the last attempt; zero if there was none
 	err      error     // why it was rejected
@@ -67,9 +67,6 @@ var (
 // reloadTimeout is how long a reload may take, as disks may be slow. It covers two lookups of all Unix users in
 // a directory that hangs, which take 12 s each.
 const reloadTimeout = 25 * time.Second
-
-// maxFileVersions bounds [admin.ConfigStatus.FileVersions].
-const maxFileVersions = 20
 
 // reloadAndAudit implements [Daemon.Reload].
 func (r *reloader) reloadAndAudit(ctx context.Context) (changed []string, err error) {
@@ -247,11 +244,8 @@ func (r *reloader) noteReload(hash string, err error) {
 	state := *r.state.Load()
 	state.at = now
 	state.err = err
-	if err == nil && hash != state.hash {
-		earlier := state.versions[max(0, len(state.versions)-maxFileVersions+1):]
-		state.versions = append(slices.Clip(earlier), admin.FileVersion{FileHash: hash, LoadedAt: now})
-	}
 	if err == nil {
+		state.versions = withFileVersions(state.versions, r.current.Load().config, hash, now)
 		state.hash = hash
 		state.loaded = now
 	}

@@ -24,7 +24,7 @@ type Record struct {
 	Position
 	// Versions is nil until the host exchanges a bundle with a host that records them. v0.15.0 drops them.
 	Versions *Versions `json:"versions,omitempty"`
-	// Loaded identifies the last version of the configuration that is noted of those that the host's process has loaded.
+	// Loaded identifies the last version that is noted of those that the host's process has loaded.
 	// It is only compared for equality.
 	Loaded time.Time `json:"loaded,omitzero"`
 }

@@ -74,7 +74,7 @@ func readRecord(dir string) (_ history.Record, warnings []string) {
 func (b *bundle) addHistory(f hostFiles, running *admin.ConfigStatus) (warnings []string) {
 	saved, damaged := readRecord(b.ConfigDirectory)
 	digest := b.digest(f.cfg)
-	notes := newVersionNotes(saved, b.Config.Name, loadedVersions(running, f.path))
+	notes := newVersionNotes(saved, b.ConfigDirectory, b.Config.Name, loadedVersions(running, f.path))
 	b.noteVersions(notes, f.cfg)
 	next := notes.record(saved.Position).WithHistory(history.State{Digest: digest, Position: saved.Position}.Next())
 	if warnings = saveRecord(b.ConfigDirectory, secretsOwner(f.path, f.cfg), saved, next); warnings != nil {

@@ -19,14 +19,22 @@ type versionNotes struct {
 	loaded time.Time // see [history.Record]
 }
 
-// newVersionNotes notes the versions of the configuration file that the host's process has loaded since the record was
-// saved. A deployment tool may have given them to other hosts too. name is that of the file's log.
-func newVersionNotes(saved history.Record, name string, loaded []admin.FileVersion) versionNotes {
+// newVersionNotes notes the versions that the host's process has loaded since the record was saved. A deployment tool
+// or an operator may have given them to other hosts too. name is that of the log of the configuration file in dir.
+func newVersionNotes(saved history.Record, dir, name string, loaded []admin.FileVersion) versionNotes {
 	n := versionNotes{saved.Versions.Clone(), saved.Versions == nil, saved.Loaded}
-	last := slices.IndexFunc(loaded, func(v admin.FileVersion) bool { return v.LoadedAt.Equal(saved.Loaded) })
-	for _, v := range loaded[last+1:] {
-		n.note(n.Files, name, v.FileHash)
+	first := len(loaded)
+	for first > 0 && !loaded[first-1].LoadedAt.Equal(saved.Loaded) {
+		first--
+	}
+	for _, v := range loaded[first:] {
 		n.loaded = v.LoadedAt
+		if v.KeyFile == "" {
+			n.note(n.Files, name, v.FileHash)
+		} else if isInside(dir, v.KeyFile) {
+			key, _ := filepath.Rel(dir, v.KeyFile) // it is inside
+			n.note(n.Files, key, v.FileHash)
+		}
 	}
 	return n
 }
@@ -99,7 +107,7 @@ func unsavedVersions(saved, noted *history.Versions) *history.Versions {
 	return sent
 }
 
-// loadedVersions returns the versions of a configuration file that a process has loaded. running may be nil.
+// loadedVersions returns the versions of a configuration's files that a process has loaded. running may be nil.
 func loadedVersions(running *admin.ConfigStatus, configPath string) []admin.FileVersion {
 	if running == nil || !filestate.SameFile(running.File, configPath) {
 		return nil
@@ -118,7 +126,7 @@ func (e *configEdit) noteReplaced() {
 	if saved.Versions == nil || saved.Versions.Files[name] == nil {
 		return
 	}
-	n := newVersionNotes(saved, name, loadedVersions(e.siblings.running, e.path))
+	n := newVersionNotes(saved, e.dir, name, loadedVersions(e.siblings.running, e.path))
 	n.note(n.Files, name, old)
 	_ = saveRecord(e.dir, e.disk.owner, saved, n.record(saved.Position)) // at worst, another host keeps its file, and says so
 }

@@ -44,7 +44,7 @@ func TestOnlyTheFilesLoadedSinceTheLastNoteAreAdded(t *testing.T) {
 	saved := history.Record{Versions: &history.Versions{Files: history.Logs{"f": history.Log{}.As("a")}}}
 	for last, want := range map[time.Time]int{{}: 3, loaded[0].LoadedAt: 3, loaded[2].LoadedAt: 1} {
 		saved.Loaded = last
-		if next := newVersionNotes(saved, "f", loaded).record(history.Position{}); len(next.Versions.Files["f"]) != want || next.Loaded != loaded[2].LoadedAt {
+		if next := newVersionNotes(saved, "/etc", "f", loaded).record(history.Position{}); len(next.Versions.Files["f"]) != want || next.Loaded != loaded[2].LoadedAt {
 			t.Errorf("after %v: %v", last, next.Versions)
 		}
 	}

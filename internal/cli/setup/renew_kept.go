@@ -44,7 +44,7 @@ func (r *renewal) compare(b *bundle) {
 	if warnings != nil { // with empty logs, the host keeps each content that the sender has never had
 		c.saved.Versions = new(history.Versions)
 	}
-	c.own = newVersionNotes(c.saved, b.Config.Name, loadedVersions(r.siblings.running, r.Config))
+	c.own = newVersionNotes(c.saved, r.dir, b.Config.Name, loadedVersions(r.siblings.running, r.Config))
 	c.sent = b.Versions.Clone()
 	c.overwrite = b.Force || b.Versions == nil || c.own.first
 	c.content = map[string][]byte{r.Config: b.Config.Content}

@@ -120,8 +120,7 @@ func (e *Entry) Read(path string) (*api.Config, error) {
 
 // Load reads a kubeconfig as it is. Its error quotes nothing of the content.
 func Load(path string) (*api.Config, error) {
-	// The rules resolve the paths in a kubeconfig against its directory.
-	k, err := kubeconfigfile.RulesForFile(path).Load()
+	k, err := kubeconfigfile.LoadResolved(path)
 	if errors.Is(err, bounded.ErrTooLarge) {
 		return nil, err
 	}

@@ -76,26 +76,44 @@ func RulesForList(paths []string) Rules {
 // Load implements [clientcmd.ClientConfigLoader]. Its results and errors are those of client-go, except that an
 // error wraps its cause, and that the deprecated preferences are left out.
 func (r Rules) Load() (*api.Config, error) {
+	merged, missing, err := r.load()
+	if r.WarnIfAllMissing && missing != nil {
+		r.Warner.Warn(clientcmd.MissingConfigError{Missing: missing})
+	}
+	return merged, err
+}
+
+// LoadResolved is [Load], but resolves the paths in the file against its directory. It calls no other package's func,
+// so the caller may hold a lock.
+func LoadResolved(path string) (*api.Config, error) {
+	k, _, err := RulesForFile(path).load()
+	return k, err
+}
+
+// load implements [Rules.Load]. If no file could be loaded, it also returns the missing ones.
+func (r Rules) load() (_ *api.Config, missing []string, _ error) {
 	if err := r.Migrate(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if r.IsExplicitFile() {
 		if _, err := os.Stat(r.ExplicitPath); errors.Is(err, fs.ErrNotExist) {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	files, errs := r.loadEach()
+	files, missing, errs := r.loadEach()
+	if len(files) > 0 {
+		missing = nil
+	}
 	merged := api.NewConfig()
 	for _, file := range slices.Backward(files) { // the first file wins
 		merge(merged, file)
 	}
 	errs = append(errs, clientcmd.ResolveLocalPaths(merged))
-	return merged, utilerrors.NewAggregate(errs)
+	return merged, missing, utilerrors.NewAggregate(errs)
 }
 
-// loadEach returns the files that could be loaded, and an error for each other one that exists.
-func (r Rules) loadEach() (files []*api.Config, errs []error) {
-	var missing []string
+// loadEach returns the files that could be loaded, the paths of the missing ones, and an error for each other one.
+func (r Rules) loadEach() (files []*api.Config, missing []string, errs []error) {
 	for _, path := range r.GetLoadingPrecedence() {
 		if path == "" {
 			continue
@@ -110,10 +128,7 @@ func (r Rules) loadEach() (files []*api.Config, errs []error) {
 			files = append(files, file)
 		}
 	}
-	if r.WarnIfAllMissing && len(missing) > 0 && len(files) == 0 {
-		r.Warner.Warn(clientcmd.MissingConfigError{Missing: missing})
-	}
-	return files, errs
+	return files, missing, errs
 }
 
 // merge copies what a file sets. An entry replaces the whole entry of the same name.

@@ -41,8 +41,10 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	sameCluster := sameAccount || sharesCA(server, ours.Clusters[name])
 	edited := r.hasEdit(c.Kubeconfig.Path)
 	isNewer := edited && r.hasSendersVersion(c.Kubeconfig.Path)
+	isOtherCluster := !sameCluster && !hasNoCAs
+	keepsEdit := r.WithConfig && (edited || !r.takesConfig()) // of the kubeconfig, or of the configuration
 	switch {
-	case !sameCluster && !hasNoCAs && (isNewer || r.WithConfig && (edited || !r.takesConfig())):
+	case isOtherCluster && (isNewer || keepsEdit):
 		// A token belongs to its kubeconfig, and another cluster does not get the grants that this host keeps.
 		r.keep(c.Kubeconfig.Path)
 		delete(bundled, c.Kubeconfig.Path)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
@@ -129,28 +130,34 @@ func (n *node) serveLog(w http.ResponseWriter, r *http.Request) {
 		sent = max(0, len(l.lines)-tail)
 	}
 	for n.killed == killed && r.Context().Err() == nil { // the response ends in order if the kubelet dies
+		var lines strings.Builder
 		for _, line := range l.lines[sent:] {
 			stamp, text, _ := strings.Cut(line, " ")
 			if query.Has("timestamps") {
-				io.WriteString(w, n.stamp(stamp+" "))
+				lines.WriteString(n.stamp(stamp + " "))
 			}
-			io.WriteString(w, text)
+			lines.WriteString(text)
 		}
-		http.NewResponseController(w).Flush()
-		if sent = len(l.lines); l.ended || !query.Has("follow") {
-			return
-		}
-		if n.losses > 0 {
+		sent = len(l.lines)
+		last := l.ended || !query.Has("follow")
+		if !last && n.losses > 0 {
 			n.losses--
-			return
+			last = true
 		}
 		changed := n.changed
-		n.mu.Unlock()
-		select {
-		case <-changed:
-		case <-r.Context().Done():
+		n.mu.Unlock() // kuberelay may make another request before it reads this response
+		io.WriteString(w, lines.String())
+		http.NewResponseController(w).Flush()
+		if !last {
+			select {
+			case <-changed:
+			case <-r.Context().Done():
+			}
 		}
 		n.mu.Lock()
+		if last {
+			return
+		}
 	}
 }
 
@@ -198,7 +205,7 @@ func TestALogEndsInOrderOnlyWithItsContainer(t *testing.T) {
 }
 
 func TestALogEndsAlthoughItsLastLinesAreTooLongToCompare(t *testing.T) {
-	t.Parallel()
+	defer h2client.SetMemoryBound(h2client.SetMemoryBound(32 << 20)) // so that the line never fits into a window
 	testnet.Test(t, func(t *testing.T) {
 		n, s := newNode(t)
 		long := strings.Repeat("x", 1<<20)

@@ -231,6 +231,24 @@ func TestSignaturesThatProveNothingAreRefused(t *testing.T) {
 	}
 }
 
+func TestAKeyForAnotherAlgorithmIsNotCalledABadSignature(t *testing.T) {
+	s := newIssuerServer(t, newClock())
+	s.set(func() { s.keys = []jose.JSONWebKey{{Key: s.Key.Public(), KeyID: "rsa", Algorithm: "RS256"}} })
+	d := s.directory(t, s.newIssuers(t))
+	stranger := newIssuerServer(t, s.clock).rotate(t, "rsa")
+	const both = `is signed with RS512, but its issuer publishes that key only for "RS256"`
+	for name, tc := range map[string]struct{ token, want string }{
+		"with a key ID":    {sign(t, jose.RS512, "rsa", s.Key, s.claims(nil)), both},
+		"without a key ID": {sign(t, jose.RS512, "", s.Key, s.claims(nil)), both},
+		"a stranger's":     {sign(t, jose.RS512, "rsa", stranger, s.claims(nil)), "signature is not valid"},
+	} {
+		_, err := d.Identify(t.Context(), request(t, bearer(tc.token)), remote(), everything())
+		if reason(t, err) != ReasonInvalidToken || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s: %v, want %q", name, err, tc.want)
+		}
+	}
+}
+
 // withOwnKey is a token whose header has the key to verify it with.
 func withOwnKey(t *testing.T, key any, claims map[string]any) string {
 	t.Helper()

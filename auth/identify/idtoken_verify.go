@@ -198,21 +198,25 @@ func (c *signatureCheck) VerifySignature(ctx context.Context, token string) ([]b
 		c.typ = fmt.Sprint(typ)
 	}
 	var ok bool
-	if c.payload, ok = c.keys.verify(signed, header.KeyID, header.Algorithm); ok {
+	if c.payload, ok = c.keys.verify(signed); ok {
 		return c.payload, nil
 	}
 	keys, err := c.issuer.renewed(ctx)
 	if keys != nil && keys != c.keys {
 		c.keys = keys
-		if c.payload, ok = keys.verify(signed, header.KeyID, header.Algorithm); ok {
+		if c.payload, ok = keys.verify(signed); ok {
 			return c.payload, nil
 		}
 	}
+	published := c.keys.otherAlgorithm(signed)
 	switch known := c.keys.has(header.KeyID); {
+	case published != "":
+		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with "+header.Algorithm+", but its issuer publishes that key only for "+
+			quoted(published)+"; ask the issuer's administrator to make the two agree")
 	case err != nil && (!known || header.KeyID == ""):
 		c.refusal = unavailable(err)
 	case !known && header.KeyID != "":
-		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with a key that its issuer does not publish, or with an RSA key of less than 2048 bits; "+renewalAdvice)
+		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with a key that its issuer does not publish for signatures, or with an RSA key of less than 2048 bits; "+renewalAdvice)
 	case header.KeyID == "" && len(c.keys.keys) > maxTriedKeys:
 		c.refusal = refuse(ReasonInvalidToken, fmt.Sprintf("the ID token has no kid, and none of its issuer's first %d keys has signed it; "+
 			"ask the issuer's administrator to name the key in each token", maxTriedKeys))

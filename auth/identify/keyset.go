@@ -50,25 +50,42 @@ func (k *keySet) has(id string) bool {
 	return slices.ContainsFunc(k.keys, func(key jose.JSONWebKey) bool { return key.KeyID == id })
 }
 
-// verify returns the token's payload if one of the keys has signed it: the one
-// that the token names, or one of the first [maxTriedKeys] if it names none.
-func (k *keySet) verify(token *jose.JSONWebSignature, id, algorithm string) (payload []byte, ok bool) {
+// verify returns the token's payload if one of the keys has signed it. As RFC 8725 §3.1 requires, a key that is
+// published for one algorithm verifies no other.
+func (k *keySet) verify(token *jose.JSONWebSignature) (payload []byte, ok bool) {
+	signer, payload := k.signer(token, true)
+	return payload, signer != nil
+}
+
+// otherAlgorithm returns the algorithm for which the key that has signed the token is published, if that is not the
+// token's. Otherwise it returns "".
+func (k *keySet) otherAlgorithm(token *jose.JSONWebSignature) string {
+	if signer, _ := k.signer(token, false); signer != nil {
+		return signer.Algorithm
+	}
+	return ""
+}
+
+// signer looks for the key that has signed the token, among the keys that allow the token's algorithm, or among the
+// others. It tries the key that the token names, or the first [maxTriedKeys] if it names none.
+func (k *keySet) signer(token *jose.JSONWebSignature, allowed bool) (_ *jose.JSONWebKey, payload []byte) {
+	header := token.Signatures[0].Protected
 	tried := 0
-	for _, key := range k.keys {
-		otherID := id != "" && key.KeyID != id
-		otherAlgorithm := key.Algorithm != "" && key.Algorithm != algorithm
-		if otherID || otherAlgorithm {
+	for i, key := range k.keys {
+		otherID := header.KeyID != "" && key.KeyID != header.KeyID
+		allows := key.Algorithm == "" || key.Algorithm == header.Algorithm
+		if otherID || allows != allowed {
 			continue
 		}
 		if payload, err := token.Verify(key.Key); err == nil {
-			return payload, true
+			return &k.keys[i], payload
 		}
 		tried++
 		if tried == maxTriedKeys {
 			break
 		}
 	}
-	return nil, false
+	return nil, nil
 }
 
 // parseKeys parses a JWK Set. As RFC 7517 §5 recommends, it ignores keys of other types, keys for

@@ -18,13 +18,14 @@ const (
 	askAboutHost     = "ask kuberelay's operator to check that host"
 	askAboutGrants   = "ask kuberelay's operator to give all hosts the same clients and grants"
 	askAboutToken    = "ask kuberelay's operator to repair the hosts' credential"
-	askForKubeconfig = "log in again, or ask kuberelay's operator for a new kubeconfig"
-	followHostReason = "if the host says that your credential has expired, log in again; otherwise show its reason to kuberelay's operator"
-	seeServerLog     = "see the API server's own log"
-	waitForIt        = "wait: kuberelay uses it again once it is ready"
-	compareServers   = "compare the API servers' authentication flags, service account keys, client CAs and clocks"
-	renewKubeconfig  = "renew the credential in the cluster's kubeconfig, or log in again"
-	renewAsOperator  = "renew the credential: replace its file, or if init wrote it, run kuberelay renew --kubeconfig=KUBECONFIG " +
+	askForKubeconfig = "ask kuberelay's operator for a new kubeconfig, or if it has a token from a login, log in again"
+	followHostReason = "if the host says that your ID token has expired, log in again; " +
+		"otherwise show its reason to kuberelay's operator, who can also issue a new kubeconfig"
+	seeServerLog    = "see the API server's own log"
+	waitForIt       = "wait: kuberelay uses it again once it is ready"
+	compareServers  = "compare the API servers' authentication flags, service account keys, client CAs and clocks"
+	renewKubeconfig = "renew the credential in the cluster's kubeconfig, or log in again"
+	renewAsOperator = "renew the credential: replace its file, or if init wrote it, run kuberelay renew --kubeconfig=KUBECONFIG " +
 		"with a cluster administrator's kubeconfig, on the host with the CA key"
 	repairKubeconfig = "renew the credential in the cluster's kubeconfig, or repair its exec plugin; kuberelay doctor shows the error"
 	logInAgain       = "log in again, or repair the kubeconfig's user, and then send a request; its 503 has the details"
@@ -33,6 +34,9 @@ const (
 
 // UnlessServersDisagree follows the remedy for a refused credential that has not been tried at all API servers.
 const UnlessServersDisagree = ". Only if some requests with it succeed, " + compareServers
+
+// UntilOthersAreProbed is the remedy for a refused credential while other API servers may still accept it.
+const UntilOthersAreProbed = "kuberelay status shows whether the other API servers accept the credential, and what to do"
 
 // unknown is the row of a cause from a later release.
 var unknown = entry{remedy: "check that server: kuberelay keeps probing it", viaHosts: askAboutHost}
@@ -63,7 +67,7 @@ var table = map[Cause]entry{
 	EgressProxy: {
 		unanswered: true,
 		remedy: "check the egress proxy in proxy-url or HTTPS_PROXY, and that the server is running: the proxy's log says what fails. " +
-			"To reach a server directly, add it to NO_PROXY",
+			"To reach a server directly, delete proxy-url, or if the kubeconfig has none, add the server to NO_PROXY",
 	},
 	EgressProxyCertificate: {
 		unanswered: true,

@@ -60,6 +60,23 @@ func TestNoRemedyCallsAHostAnAPIServer(t *testing.T) {
 	}
 }
 
+func TestNoRemedyOffersAHostsUserOnlyALogin(t *testing.T) {
+	for c := range table {
+		remedy := c.Remedy(Reader{ViaHosts: true})
+		if strings.Contains(remedy, "log in") && !strings.Contains(remedy, "kubeconfig") {
+			t.Errorf("%s does not help a user with a certificate: %s", c, remedy)
+		}
+	}
+}
+
+func TestAdviceToSetNoProxyCoversProxyURL(t *testing.T) {
+	for c, row := range table {
+		if strings.Contains(row.remedy, "NO_PROXY") && !strings.Contains(row.remedy, "delete proxy-url") {
+			t.Errorf("%s: NO_PROXY has no effect on proxy-url: %s", c, row.remedy)
+		}
+	}
+}
+
 func TestAnUnknownCauseIsAnErrorWithARemedy(t *testing.T) {
 	c := Cause("of-a-later-release")
 	if c.Serves() || c.Severity() != Error || c.Remedy(Reader{}) == "" {

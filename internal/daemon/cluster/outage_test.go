@@ -51,8 +51,13 @@ func TestTheLogLeavesOpenWhetherOtherServersAcceptACredential(t *testing.T) {
 		all[1].Handle("/readyz", fakeapi.Unauthorized())
 		const line = "API server is MISCONFIGURED"
 		c.await(line, func() bool { return c.logs.FilterMessage(line).Len() > 0 })
-		if got := c.logs.FilterMessage(line).All()[0].ContextMap()["remedy"]; got != c.remedy(cause.Unauthorized)+cause.UnlessServersDisagree {
+		if got := c.logs.FilterMessage(line).All()[0].ContextMap()["remedy"]; got != cause.UntilOthersAreProbed {
 			t.Errorf("the remedy is %q", got)
+		}
+		all[0].Handle("/readyz", fakeapi.Unauthorized())
+		c.await("a second line", func() bool { return c.logs.FilterMessage(line).Len() > 1 })
+		if got := c.logs.FilterMessage(line).All()[1].ContextMap()["remedy"]; got != c.remedy(cause.Unauthorized) {
+			t.Errorf("once all servers refuse the credential, the remedy is %q", got)
 		}
 	})
 }

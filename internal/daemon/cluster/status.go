@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -112,8 +113,9 @@ func (c *Cluster) remedy(why cause.Cause) string {
 // remedyForLog is like remedy, but for the moment of a transition, when the other servers may not have been probed
 // with a refused credential yet.
 func (c *Cluster) remedyForLog(why cause.Cause) string {
-	if why.Among(causesOf(c.activeServers())) == cause.UnauthorizedHere && !c.viaHosts() {
-		return c.remedy(why) + cause.UnlessServersDisagree
+	mayAccept := func(s health.Status) bool { return s.Diagnosis == cause.None || s.Diagnosis == cause.Unprobed }
+	if why == cause.Unauthorized && !c.viaHosts() && slices.ContainsFunc(c.activeServers(), mayAccept) {
+		return cause.UntilOthersAreProbed
 	}
 	return c.remedy(why)
 }

@@ -30,6 +30,7 @@ type Record struct {
 	UserAgent         string
 	Err               error // why kuberelay responded itself, or why the response was cut short
 	IsolatedError     bool  // Code is the 5xx of an invalid apply or of an unavailable APIService
+	HostFailed        bool  // the upstream is a kuberelay host, and has marked the response as its own failure
 
 	Caller      *admission.Caller  // nil on a single listener
 	CloseReason flight.CloseReason // who ended the request early; empty if nobody did
@@ -86,6 +87,7 @@ func (o observer) End(r *admission.Request) {
 		Err:         result.Err(),
 	}
 	record.IsolatedError = result.IsolatedError
+	record.HostFailed = result.HostFailed
 	if r.Target.IsResource {
 		record.Group, record.Resource = r.Cluster.Groups.Lookup(r.Target.Group, r.Target.Resource)
 	}

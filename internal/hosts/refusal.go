@@ -63,6 +63,16 @@ func IsRefusedCredential(code int, body []byte) bool {
 	return code == http.StatusBadGateway && slices.Contains(causes, statusCause{RefusedCredentialCause})
 }
 
+// CredentialCause is the cause of a host's response if the credential that it has for the client does not work. That
+// is a 403 if the cluster does not let the credential impersonate the client's user.
+const CredentialCause = "Credential"
+
+// HasCredentialCause reports whether a response's body is a Status with [CredentialCause].
+func HasCredentialCause(body []byte) bool {
+	_, causes := parseStatus(body)
+	return slices.Contains(causes, statusCause{CredentialCause})
+}
+
 // RefusalError is the reason that a host has given for its 401.
 type RefusalError string
 

@@ -18,7 +18,7 @@ import (
 // impersonate the client's user. It keeps the cluster's 403, because neither a retry nor another host
 // helps.
 var ForbiddenImpersonation = answer.Status{
-	Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: "Credential",
+	Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: answer.CauseCredential,
 	Message: "the cluster does not let kuberelay impersonate you, which is not your fault: ask kuberelay's operator to apply its roles",
 }
 

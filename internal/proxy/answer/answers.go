@@ -29,7 +29,7 @@ func NoHost(detail string) Status {
 }
 
 // CauseCredential is the cause of [Credential].
-const CauseCredential metav1.CauseType = "Credential"
+const CauseCredential metav1.CauseType = hosts.CredentialCause
 
 // Credential is the response to a request that was not sent because no credential can be obtained.
 func Credential(message string) Status {

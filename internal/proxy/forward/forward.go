@@ -73,6 +73,7 @@ func (x *exchange) begin(query string) *Failure {
 		return f
 	}
 	x.Result.IsolatedError = x.hasIsolatedError()
+	x.Result.HostFailed = x.hostFailed()
 	if x.out.addsGzip {
 		decompress(x.attempt.resp)
 	}

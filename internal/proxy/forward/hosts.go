@@ -84,6 +84,24 @@ func (x *exchange) classifyHostError(resp *http.Response) (o outcome, own bool) 
 	return outcomeServerError, true
 }
 
+// hostFailed reports whether the current attempt's response is a host's own, for a failure that is not the client's
+// fault. A webhook can give its 403 any cause, but that response has a flow schema.
+func (x *exchange) hostFailed() bool {
+	resp := x.attempt.resp
+	if resp.StatusCode < http.StatusForbidden || !x.Cluster.Hosts.Is(x.attempt.ID()) {
+		return false
+	}
+	if len(resp.Header[hosts.OwnAnswerHeader]) > 0 {
+		return true
+	}
+	if resp.StatusCode != http.StatusForbidden || len(resp.Header[flowSchemaHeader]) > 0 {
+		return false
+	}
+	cancel := x.attempt.cancel
+	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	return hosts.HasCredentialCause(peekBody(resp))
+}
+
 // downstreamAttempt returns what a kuberelay proxy in front of this host has announced about its own
 // retries. It is zero once a stream has begun, because the proxy can then no longer send the request
 // elsewhere.

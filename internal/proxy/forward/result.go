@@ -22,6 +22,7 @@ type Result struct {
 	WriteFailed bool     // the client's connection is broken
 
 	IsolatedError bool // the response is a 5xx that says nothing about the API servers
+	HostFailed    bool // the upstream is a kuberelay host, and has marked the response as its own failure
 
 	streamed bool               // the body, or a tunnel, has begun
 	closedBy flight.CloseReason // the side that ended a tunnel

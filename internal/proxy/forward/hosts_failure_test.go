@@ -1,0 +1,63 @@
+package forward_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy"
+)
+
+// hostFailures receives [proxy.Record.HostFailed] of each request.
+type hostFailures struct {
+	testdaemon.NoRecorder
+	got chan bool
+}
+
+func (h hostFailures) End(_ string, r *proxy.Record) { h.got <- r.HostFailed }
+
+func TestAProxyKnowsAHostsOwnFailures(t *testing.T) {
+	t.Parallel()
+	missingRoles := hostError(admission.ForbiddenImpersonation)
+	ofWebhook := http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		w.Header().Set("X-Kubernetes-Pf-Flowschema-Uid", "1")
+		missingRoles.ServeHTTP(w, q)
+	})
+	for name, c := range map[string]struct {
+		response     http.Handler
+		isHost, want bool
+	}{
+		"missing roles":          {missingRoles, true, true},
+		"a full audit log":       {hostError(answer.Audit()), true, true},
+		"RBAC":                   {fakeapi.Status(http.StatusForbidden, "Forbidden", "no", 0), true, false},
+		"the host's policy":      {hostError(answer.Forbidden("Policy", "no")), true, false},
+		"a webhook's same cause": {ofWebhook, true, false},
+		"an API server's":        {missingRoles, false, false},
+	} {
+		testnet.Run(t, name, func(t *testing.T) {
+			s := twoHosts(t)
+			for _, server := range s.Servers {
+				s.Cluster.Hosts.Accepted(server.Addr, time.Now(), c.isHost)
+				server.Handle("GET /api/v1/nodes", c.response)
+			}
+			recorder := hostFailures{got: make(chan bool, 1)}
+			h := proxy.NewHandler(proxy.Options{Registry: &s.Registry, Recorder: recorder, APIPrefix: "/", Cluster: s.Cluster})
+			resp, err := s.Client.Get(testdaemon.Serve(t, h).URL + "/api/v1/nodes")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			if body := testdaemon.ReadAll(t, resp); body == "" {
+				t.Error("the client gets no body")
+			}
+			if got := <-recorder.got; got != c.want {
+				t.Errorf("HostFailed is %t", got)
+			}
+		})
+	}
+}

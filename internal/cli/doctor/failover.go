@@ -48,7 +48,7 @@ func (d *doctor) reportFailover(f *findings, s *clusterState) {
 	remedy := s.failover.Cause().Remedy(cause.Reader{Operator: d.options.File != "", ViaHosts: viaHosts})
 	switch v := s.failover.Verdict(); {
 	case v.Line == "":
-		f.fail("failover", remedy, "no %s of the cluster is usable", hosts.UpstreamNoun(viaHosts))
+		f.fail("failover", remedy, "no %s of the cluster is healthy", hosts.UpstreamNoun(viaHosts))
 	case v.Warning != "":
 		f.warn("failover", v.Remedy, "%s", v.Warning)
 	case v.Lost:

@@ -53,6 +53,7 @@ type Metrics struct {
 	upstreamFailing  *prometheus.GaugeVec
 	upstreamPrivate  *prometheus.GaugeVec
 	failoverLost     *prometheus.GaugeVec
+	latestServed     *prometheus.GaugeVec
 	clientMoves      *prometheus.CounterVec
 	upstreamClients  *prometheus.GaugeVec
 	upstreamInfo     *prometheus.GaugeVec
@@ -128,6 +129,8 @@ func NewMetrics(b Build) *Metrics {
 			"1 for an address that the cluster lists, but that only its load balancer can reach, else 0.", "cluster", "upstream"),
 		failoverLost: gauge("failover_lost",
 			"1 while a server has failed and at most one is usable, else 0. Absent until that is known, and while nothing is served.", "cluster"),
+		latestServed: gauge("latest_requests_served",
+			"1 while the latest requests show that the cluster is served, whatever its health checks say, else 0.", "cluster"),
 		upstreamFailing: gauge("upstream_failing",
 			"1 for 10 to 160 minutes after an API server has repeatedly failed requests that another one served.",
 			"cluster", "upstream"),

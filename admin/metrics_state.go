@@ -34,7 +34,7 @@ type stateGauges struct{ *Metrics }
 func (g stateGauges) stored() []prometheus.Collector {
 	return []prometheus.Collector{
 		g.upstreamState, g.breakerState, g.upstreamInfo, g.upstreamFailing, g.upstreamClients,
-		g.upstreamPrivate, g.failoverLost,
+		g.upstreamPrivate, g.failoverLost, g.latestServed,
 		g.inFlight, g.sharedWatches, g.sharedClients, g.credentialExpiry,
 		g.serve.reloadOK, g.serve.reloadAt, g.serve.revoked, g.serve.noticesWaiting,
 	}
@@ -60,6 +60,7 @@ func (g stateGauges) Collect(to chan<- prometheus.Metric) {
 		s := (*read)()
 		g.collectUpstreams(to, s.Clusters)
 		g.collectFailover(to, s.Clusters)
+		g.collectLatestRequests(to, s.Clusters)
 		g.collectLoad(to, s.Clusters)
 		g.collectExpiries(to, s.CredentialExpiries)
 		to <- constGauge(g.serve.revoked.Desc(), float64(s.Revoked))
@@ -111,6 +112,17 @@ func (g stateGauges) collectFailover(to chan<- prometheus.Metric, clusters []Clu
 	desc := descOf(g.failoverLost)
 	for name, lost := range byLabel {
 		to <- boolGauge(desc, lost, name)
+	}
+}
+
+func (g stateGauges) collectLatestRequests(to chan<- prometheus.Metric, clusters []ClusterStatus) {
+	byLabel := make(map[string]bool)
+	for _, c := range clusters {
+		byLabel[label(c.Name)] = c.LatestRequests == "served"
+	}
+	desc := descOf(g.latestServed)
+	for name, served := range byLabel {
+		to <- boolGauge(desc, served, name)
 	}
 }
 

@@ -99,9 +99,12 @@ type ClusterStatus struct {
 	Reason    string           `json:"reason,omitempty"` // why it is not ready
 	Policy    string           `json:"policy,omitempty"` // the load balancing policy
 	Upstreams []UpstreamStatus `json:"upstreams"`        // its API servers, or the kuberelay hosts that lead to it
-	// Outage says why this host fails the requests of the cluster's clients, even if it is ready. It is absent while
-	// they are served. Some reads may still succeed, and so may a local listener's clients.
+	// Outage says why the requests of the cluster's clients are failing, even if it is ready. It is absent while
+	// they are served, even if all health checks fail. Some reads may still succeed, and so may a local listener's clients.
 	Outage string `json:"outage,omitempty"`
+	// LatestRequests is served or failed if the latest requests decide whether there is an outage. It is absent while
+	// the health checks decide.
+	LatestRequests string `json:"latestRequests,omitempty"`
 	// Failing is true if at least three of the latest 32 requests have failed, one of them in the last two minutes.
 	Failing bool `json:"failing,omitempty"`
 	// APIVersion is the version of the upstreams that get the requests while versions differ.

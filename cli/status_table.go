@@ -51,7 +51,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	b.Reset()
 	writeTable(&b, upstreamHeading(s), upstreamRows(s, now))
 	for _, c := range s.Clusters {
-		if c.Failover != "" {
+		if c.Failover != "" && c.Outage == "" { // it would speak of the next outage
 			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
 		}
 		if c.Policy != "" && len(c.Upstreams) > 1 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/latest"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/resting"
@@ -25,6 +26,7 @@ type base struct {
 
 	log     *zap.Logger
 	metrics *admin.Metrics
+	latest  latest.Requests
 	events  admin.Events
 	pulse   stall.Monitor // watches everything that could get stuck
 

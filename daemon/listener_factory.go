@@ -72,7 +72,7 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 	if c.Mode.Passes() {
 		return f.newPassthrough(g, c), nil
 	}
-	record := observe.NewRequests(c.Name, f.metrics, f.log, g.config.Log.AccessLog)
+	record := observe.NewRequests(c.Name, f.metrics, &f.latest, f.log, g.config.Log.AccessLog)
 	o := proxy.Options{
 		Listener: c.Name, Registry: &f.registry, Owner: at, Now: func() *proxy.Handler {
 			current, _ := at.Handler().(*proxy.Handler)

@@ -197,6 +197,7 @@ func (r *statusReporter) clusters(g *generation) (wait func() []admin.ClusterSta
 			status, _ := pending[i]()
 			status.Name = c.Config().Name // even if it has never responded
 			status.Failing = r.failing(&status)
+			status.LatestRequests = diagnosis.LatestRequests(status, r.latest.Ages(status.Name), time.Now())
 			all = append(all, status)
 		}
 		return all

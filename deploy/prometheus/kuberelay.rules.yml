@@ -131,7 +131,8 @@ groups:
   # The known clusters, without those that some undrained host serves. It needs no requests. A host that is down
   # counts with the clusters of its last scrape. While it fires, it silences the alerts that say that clients are served.
   # Other alerts page instead if all hosts are gone or drained, and for a full disk, an expired
-  # certificate or an issuer without keys. A host serves if only its health checks' credential is refused.
+  # certificate or an issuer without keys. A host serves if only its health checks' credential is refused,
+  # or if its latest requests have succeeded.
   - alert: KuberelayClusterUnavailable
     expr: |
       (
@@ -148,7 +149,11 @@ groups:
       and on () last_over_time(kuberelay_upstream_state{state="READY"}[2m])
       unless
       count by (job, cluster) (
-        (last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT"}[2m]) == 1 or last_over_time(kuberelay_probe_credential_refused[2m]) == 1)
+        (
+          last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT"}[2m]) == 1
+          or last_over_time(kuberelay_probe_credential_refused[2m]) == 1
+          or last_over_time(kuberelay_latest_requests_served[2m]) == 1
+        )
         unless on (job, instance) last_over_time(kuberelay_host_drained[2m]) == 1
         unless on (job, instance, cluster) (
           last_over_time(kuberelay_host_can_serve[2m]) == 0

@@ -213,6 +213,19 @@ tests:
         summary: "No host can serve cluster certificate."
         description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
+- name: all servers are DEGRADED, which pages unless the latest requests are served
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="served", upstream="10.0.0.11:6443", state="READY"}', values: '0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="served", upstream="10.0.0.11:6443", state="DEGRADED"}', values: '1x20'}
+  - {series: 'kuberelay_latest_requests_served{job="kuberelay", instance="bastion-1:9801", cluster="served"}', values: '1x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="unserved", upstream="10.0.0.11:6443", state="READY"}', values: '0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="unserved", upstream="10.0.0.11:6443", state="DEGRADED"}', values: '1x20'}
+  - {series: 'kuberelay_latest_requests_served{job="kuberelay", instance="bastion-1:9801", cluster="unserved"}', values: '0x20'}
+  promql_expr_test:
+  - eval_time: 10m
+    expr: count by (cluster) (ALERTS{alertstate="firing", alertname="KuberelayClusterUnavailable"})
+    exp_samples: [{labels: '{cluster="unserved"}', value: 1}]
 - name: one API server is degraded, and the other is only suspect
   interval: 1m
   input_series:

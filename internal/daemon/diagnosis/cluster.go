@@ -24,14 +24,14 @@ func (r *report) cluster(c admin.ClusterStatus) {
 	if state := lastResortState(c); state != "" {
 		r.add(Error, "upstreams", remedy, "cluster %s has only %s %ss left", c.Name, state, hosts.UpstreamNoun(c.ViaHosts))
 	}
-	if c.Failing {
+	if c.Failing || c.LatestRequests == requestsFailed {
 		r.add(Error, "requests", "read the error that a client gets, and see docs/runbooks.md#kuberelayerrorratiohigh",
 			"requests for cluster %s failed or were throttled within the last two minutes", c.Name)
 	}
 	for _, u := range c.Upstreams {
 		r.upstream(c, u)
 	}
-	if isLost(c) {
+	if isLost(c) && c.Outage == "" {
 		r.add(Warning, "failover", r.lossRemedy(c), "cluster %s has lost failover, so the next failure is an outage", c.Name)
 		r.setSubject(c.Name)
 	}
@@ -76,7 +76,7 @@ func (r *report) outageRemedy(c admin.ClusterStatus) string {
 	silent := slices.IndexFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return causeOf(u).Unanswered() && causeOf(u) != cause.Private })
 	if silent >= 0 && !main.Unanswered() {
 		u := c.Upstreams[silent]
-		remedy += "; for " + u.ID + ": " + r.remedy(causeOf(u), c)
+		remedy += "; for " + u.ID + ": " + r.remedyForOne(causeOf(u), c)
 	}
 	return remedy
 }

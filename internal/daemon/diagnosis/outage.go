@@ -41,7 +41,7 @@ func Outage(c admin.ClusterStatus, credentials []admin.CredentialStatus, clients
 			return "the kubeconfig's credential: " + problem
 		}
 	}
-	return unhealthy(c)
+	return whyRequestsFail(c)
 }
 
 // failsRequests reports whether the requests that get a kubeconfig's credential fail.
@@ -53,16 +53,18 @@ func failsRequests(credential admin.CredentialStatus, c admin.ClusterStatus) boo
 	return why.Severity() == cause.Error
 }
 
-// unhealthy says why no upstream serves, although some get requests. It returns "" if one may serve.
-func unhealthy(c admin.ClusterStatus) string {
-	noun := hosts.UpstreamNoun(c.ViaHosts)
-	if lastResortState(c) != "" {
-		return "no " + noun + " is healthy " + mainReason(c)
-	}
+// whyRequestsFail says why the upstreams that get the requests do not serve them. It returns "" if they do. The health
+// checks decide only if the latest requests do not, as in a process of v0.15.0 or earlier.
+func whyRequestsFail(c admin.ClusterStatus) string {
 	// A circuit breaker stays half-open until the next request, so it proves nothing without recent failures.
 	works := func(u admin.UpstreamStatus) bool { return mayServe(u) && !breakerIsOpen(u) }
-	if c.Failing && !slices.ContainsFunc(c.Upstreams, works) {
-		return "each " + noun + " that passes its health checks fails requests"
+	switch {
+	case c.LatestRequests == requestsServed:
+		return ""
+	case lastResortState(c) != "":
+		return "no " + hosts.UpstreamNoun(c.ViaHosts) + " is healthy " + mainReason(c)
+	case c.LatestRequests == requestsFailed, c.Failing && !slices.ContainsFunc(c.Upstreams, works):
+		return "health checks pass, but the latest requests got errors or no response"
 	}
 	return ""
 }

@@ -44,7 +44,7 @@ func TestTheOutageOfACluster(t *testing.T) {
 		"etcd has no quorum":       {with(upstream("DOWN", cause.ClosedPort), etcd), cause.None, Clients{}, "no API server is healthy (a: etcd)"},
 		"one server is left":       {with(etcd, ready), cause.None, Clients{}, ""},
 		"some requests fail":       {failing(with(open, ready)), cause.None, Clients{}, ""},
-		"all servers fail them":    {failing(with(open, open)), cause.None, Clients{}, "each API server that passes its health checks fails requests"},
+		"all servers fail them":    {failing(with(open, open)), cause.None, Clients{}, "health checks pass, but the latest requests got errors or no response"},
 		"no request has ended yet": {with(open, open), cause.None, Clients{}, ""},
 	} {
 		credentials := []admin.CredentialStatus{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+	"github.com/kuberelay/kuberelay/internal/daemon/latest"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
@@ -25,6 +26,7 @@ const maxCauses = 16
 // Requests records the requests of one listener. It is safe for concurrent use.
 type Requests struct {
 	metrics  *admin.Metrics
+	latest   *latest.Requests
 	listener string
 	access   *zap.Logger // nil: off
 	log      *zap.Logger
@@ -32,8 +34,8 @@ type Requests struct {
 }
 
 // NewRequests returns the recorder of a listener. With accessLog, it logs a line for each request.
-func NewRequests(listener string, metrics *admin.Metrics, log *zap.Logger, accessLog bool) *Requests {
-	r := &Requests{metrics: metrics, listener: listener, log: log, causes: logthrottle.Throttle{Max: maxCauses}}
+func NewRequests(listener string, metrics *admin.Metrics, requests *latest.Requests, log *zap.Logger, accessLog bool) *Requests {
+	r := &Requests{metrics: metrics, latest: requests, listener: listener, log: log, causes: logthrottle.Throttle{Max: maxCauses}}
 	if accessLog {
 		r.access = log.Named("access")
 	}
@@ -48,7 +50,9 @@ func (r *Requests) Begin(cluster, kind string) {
 // End implements proxy.Recorder.
 func (r *Requests) End(kind string, rec *proxy.Record) {
 	r.gauge(rec.Cluster, kind).Dec()
-	r.metrics.Outcome(rec.Cluster, outcomeOf(rec))
+	outcome := outcomeOf(rec)
+	r.metrics.Outcome(rec.Cluster, outcome)
+	r.recordLatest(rec, outcome)
 	code := rec.Code
 	if code == 0 {
 		code = admission.StatusClientClosed

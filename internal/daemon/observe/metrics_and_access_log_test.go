@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/daemon/latest"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -25,7 +26,7 @@ import (
 func newRequests(accessLog bool) (*observe.Requests, *admin.Metrics, *observer.ObservedLogs) {
 	core, logs := observer.New(zap.InfoLevel)
 	metrics := admin.NewMetrics(admin.Build{})
-	return observe.NewRequests("team", metrics, zap.New(core), accessLog), metrics, logs
+	return observe.NewRequests("team", metrics, new(latest.Requests), zap.New(core), accessLog), metrics, logs
 }
 
 // value returns the sum of the counters and gauges of a metric that have a label value.

@@ -18,8 +18,10 @@ func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
 	switch code := rec.Code; {
 	case rec.Refused == forward.RefusedPolicy:
 		return admin.RequestRefused
-	case rec.Refused != forward.RefusedNot:
+	case rec.Refused != forward.RefusedNot, rec.HostFailed && code == http.StatusForbidden:
 		return admin.RequestKuberelayFailed
+	case rec.HostFailed:
+		return admin.RequestClusterFailed
 	case rec.Target.Subresource == "proxy" && rec.Err == nil: // the status is a pod's or a service's
 		return admin.RequestServed
 	case rec.Target.Subresource == "eviction" && code == http.StatusTooManyRequests: // a disruption budget

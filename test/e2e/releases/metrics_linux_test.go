@@ -111,6 +111,7 @@ func (h *scrapedHost) series() map[string]string {
 
 // unreleased are the metrics or series that are new since the last release, and so are not compared. Add each new one here.
 var unreleased = []string{
+	"kuberelay_latest_requests_served",
 	`kuberelay_denied_total{reason="host_removed"}`,
 	`kuberelay_file_failing{path="DIR/state.json.contexts",what="file of kept contexts"}`,
 	`kuberelay_file_restored_total{path="DIR/state.json.contexts",what="file of kept contexts"}`,

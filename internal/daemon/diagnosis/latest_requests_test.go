@@ -1,0 +1,81 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/daemon/latest"
+)
+
+func TestWhatTheLatestRequestsShow(t *testing.T) {
+	const s, never = time.Second, time.Hour
+	now := time.Now()
+	for name, c := range map[string]struct {
+		state                      string
+		since                      time.Duration
+		served, thirdFailure       time.Duration
+		othersServed, othersFailed time.Duration
+		want                       string
+	}{
+		"there are none":                     {"READY", never, never, never, never, never, ""},
+		"they succeed":                       {"DEGRADED", 5 * s, s, never, never, never, "served"},
+		"they did before the checks failed":  {"DEGRADED", 5 * s, 6 * s, never, never, never, ""},
+		"they fail":                          {"READY", never, 11 * s, s, never, never, "failed"},
+		"they fail since the checks do":      {"DEGRADED", 5 * s, 6 * s, s, 6 * s, never, "failed"},
+		"they did before a recovery":         {"READY", 5 * s, never, 6 * s, never, never, ""},
+		"they did long ago":                  {"READY", never, never, 121 * s, never, never, ""},
+		"one has succeeded since":            {"DEGRADED", never, 20 * s, 30 * s, never, never, "served"},
+		"some fail, and some succeed":        {"READY", never, 2 * s, s, never, never, ""},
+		"only one client's fail":             {"DEGRADED", never, 60 * s, s, 60 * s, never, "served"},
+		"those of a second client fail, too": {"READY", never, 60 * s, s, 60 * s, 5 * s, "failed"},
+	} {
+		u := admin.UpstreamStatus{State: c.state, Since: now.Add(-c.since)}
+		if c.state == "DEGRADED" {
+			u.Cause = string(cause.NotReady)
+		}
+		cluster := admin.ClusterStatus{Ready: true, Failing: true, Upstreams: []admin.UpstreamStatus{u}}
+		age := latest.Ages{Served: c.served, ThirdFailure: c.thirdFailure, OthersServed: c.othersServed, OthersFailed: c.othersFailed}
+		if got := LatestRequests(cluster, age, now); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+		cluster.Ready = false
+		if got := LatestRequests(cluster, age, now); got != "" {
+			t.Errorf("%s: got %q without a usable upstream", name, got)
+		}
+	}
+}
+
+// Commands draw the conclusions again, for the sake of earlier releases.
+func TestCommandsAgreeWithTheLatestRequests(t *testing.T) {
+	degraded := admin.UpstreamStatus{State: "DEGRADED", Cause: string(cause.NotReady)}
+	for result, u := range map[string]admin.UpstreamStatus{"served": degraded, "failed": {State: "READY"}} {
+		c := admin.ClusterStatus{Ready: true, LatestRequests: result, FailoverLost: new(true), Upstreams: []admin.UpstreamStatus{u}}
+		s := WithProblems(admin.Status{Clusters: []admin.ClusterStatus{c}}, time.Now())
+		outage := s.Clusters[0].Outage != ""
+		warnsOfNext := slices.ContainsFunc(s.Problems, func(p admin.Problem) bool { return p.Check == "failover" })
+		if outage != (result == "failed") || warnsOfNext == outage || s.Problems[0].Severity != Error {
+			t.Errorf("%s: the outage is %q, with %+v", result, s.Clusters[0].Outage, s.Problems)
+		}
+	}
+}
+
+func TestARemedyThatServersShareIsInThePlural(t *testing.T) {
+	dead := admin.UpstreamStatus{State: "DOWN", Cause: string(cause.ClosedPort)}
+	open := admin.UpstreamStatus{State: "READY", Breaker: "open"}
+	for want, c := range map[string]admin.ClusterStatus{
+		"check that server":   {Upstreams: []admin.UpstreamStatus{dead}},
+		"check those servers": {Upstreams: []admin.UpstreamStatus{dead, dead, dead}},
+		"check those hosts":   {ViaHosts: true, Upstreams: []admin.UpstreamStatus{dead, dead}},
+		"those servers' logs": {Ready: true, Upstreams: []admin.UpstreamStatus{open, open}},
+	} {
+		for _, p := range Problems(admin.Status{Clusters: []admin.ClusterStatus{c}}, time.Now()) {
+			if !strings.Contains(p.Remedy, want) {
+				t.Errorf("the remedy is %q, want %q in it", p.Remedy, want)
+			}
+		}
+	}
+}

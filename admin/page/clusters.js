@@ -46,7 +46,7 @@ export function clusters(s, routes, now) {
       }
     }
     shown.forEach((c, i) => {
-      const section = cluster(c, routesOf, alone, now);
+      const section = cluster(c, routesOf, alone, s.summary ?? '', now);
       if ($('clusters').children[i] !== section) $('clusters').insertBefore(section, $('clusters').children[i] ?? null);
     });
   };
@@ -76,7 +76,7 @@ function served(c) {
   return { level: 'bad', sign: '✗', text: c.ready ? 'failing' : 'not served' };
 }
 
-function cluster(c, routesOf, alone, now) {
+function cluster(c, routesOf, alone, headline, now) {
   let d = drawn.get(c.name);
   if (!d) {
     d = { section: document.createElement('section'), heading: document.createElement('h2'), why: document.createElement('p') };
@@ -91,10 +91,10 @@ function cluster(c, routesOf, alone, now) {
   const { level, sign, text } = served(c);
   fill(d.heading, 'Cluster ', { text: c.name }, ' ', label(level, sign, text),
     ...c.failing && !c.outage ? [' ', label('warn', '!', 'some requests fail')] : [],
-    ...c.failoverLost ? [' ', label('warn', '!', 'failover lost')] : [], small(c.policy && `policy: ${c.policy}`),
+    ...c.failoverLost && !c.outage ? [' ', label('warn', '!', 'failover lost')] : [], small(c.policy && `policy: ${c.policy}`),
     c.upstreams.some(u => u.apiVersion && u.apiVersion !== c.apiVersion) ? label('warn', '≠', `versions differ: ${c.apiVersion} is preferred`) : '');
   fill(d.why, ...c.outage ? words.withCode(c.outage) : [small(c.failover ?? '')]);
-  d.why.hidden = !c.outage && !c.failover;
+  d.why.hidden = c.outage ? headline.includes(c.outage) : !c.failover;
   d.table.table.classList.toggle('alone', alone);
   d.table.show(c.upstreams.map(u => [u.id, server(u), health(u, now), label(words.breakers[u.breaker] ?? 'warn odd', '', u.breaker),
     [c.policy === 'sticky' ? words.number(u.clients) : '–', small(words.plural(u.streams, 'stream'))],

@@ -10,19 +10,27 @@ const few = 50; // rows before a button asks for the others
 
 const fewProblems = 10;
 
-function problems(all) {
-  fill($('warnings'), ...cards(all.slice(0, fewProblems)));
-  fill($('other-warnings'), ...cards(all.slice(fewProblems)));
+function problems(s, headline) {
+  const all = s.problems, reasons = words.reasons(s);
+  fill($('warnings'), ...cards(all.slice(0, fewProblems), reasons, headline));
+  fill($('other-warnings'), ...cards(all.slice(fewProblems), reasons, headline));
   fill($('others-count'), words.plural(all.length - fewProblems, 'more problem'));
   $('others').hidden = all.length <= fewProblems;
 }
 
 // cards has one item for each remedy. Its first problem is the most severe.
-function cards(some) {
+function cards(some, reasons, headline) {
   const byRemedy = new Map();
   for (const p of some) byRemedy.get(p.remedy)?.push(p) ?? byRemedy.set(p.remedy, [p]);
-  return [...byRemedy].map(([remedy, same]) => ({ tag: 'li', cls: same[0].severity, parts: [
-    ...same.flatMap(p => [{ tag: 'b', text: `${p.severity}:` }, ...words.withCode(` ${p.cause}\n`)]), ...words.withCode(`→ ${remedy}`)] }));
+  return [...byRemedy].map(([remedy, same]) => {
+    let shown = headline;
+    const lines = same.flatMap(p => {
+      const cause = words.withoutRepeats(p.cause, reasons, shown);
+      shown += `\n${cause}`;
+      return [{ tag: 'b', text: `${p.severity}:` }, ...words.withCode(` ${cause}\n`)];
+    });
+    return { tag: 'li', cls: same[0].severity, parts: [...lines, ...words.withCode(`→ ${remedy}`)] };
+  });
 }
 
 // draw shows a status; now is the time by the server's clock.
@@ -31,7 +39,7 @@ export function draw(s, now) {
   const level = words.levels[v.level];
   $('verdict').className = level.sign === '✗' ? 'bad' : v.level;
   fill($('verdict'), label($('verdict').className, level.sign, level.word), ...words.withCode(` ${v.text}.`));
-  problems(s.problems);
+  problems(s, v.text);
   fill($('name'), s.node ?? '');
   fill($('about'), `${s.version}, up ${words.span(s.uptimeSeconds)}`);
   fill($('totals'), `In flight: ${words.plural(s.inFlight.requests, 'request')}, ${words.plural(s.inFlight.watches, 'watch').replace('watchs', 'watches')}, ` +

@@ -77,6 +77,22 @@ export function verdict(s) {
   return { level: s.problems.length > 0 ? 'warn' : 'good', text: summary };
 }
 
+// shortReason is the length up to which a reason is as easy to read as a reference to it.
+const shortReason = 20;
+
+// reasons are the texts that several problems and the headline may quote, the longest first: one may contain another.
+export function reasons(s) {
+  const all = [...s.clusters.flatMap(c => [c.reason, ...c.upstreams.flatMap(u => [u.reason, u.breakerCause])]),
+    ...[...s.credentials, ...s.issuers ?? []].flatMap(c => [c.error, c.error?.split('; ')[0]])]; // an outage omits the effect
+  return [...new Set(all)].filter(reason => reason?.length > shortReason).sort((a, b) => b.length - a.length);
+}
+
+// withoutRepeats turns each reason in a text into a reference, if the text shown has it.
+export function withoutRepeats(text, reasons, shown) {
+  return reasons.reduce((rest, reason) => rest.includes(reason) && shown.includes(reason)
+    ? rest.replace(`because ${reason}`, 'for the same reason').replace(reason, 'see above') : rest, text);
+}
+
 // expiry says when a credential expires.
 export function expiry(date, now) {
   if (!date) return 'unknown';

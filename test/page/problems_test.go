@@ -71,3 +71,24 @@ func TestThePageTicksNoClusterInAnOutage(t *testing.T) {
 	p.warnsOf("credential ann: refused", "credential bob: refused")
 	p.screenshot("outage")
 }
+
+func TestThePageNamesTheCauseOfAnOutageOnce(t *testing.T) {
+	const reason = "readyz check [etcd] failed"
+	for _, ready := range []bool{true, false} {
+		s := calm()
+		c := &s.Clusters[0]
+		for i := range c.Upstreams {
+			c.Upstreams[i].State, c.Upstreams[i].Cause, c.Upstreams[i].Reason = "DEGRADED", "etcd", reason
+		}
+		if c.Ready = ready; !ready {
+			c.Reason = "no API server is usable; all are DEGRADED (" + reason + ")"
+		}
+		p := chromium.open(t, startRelay(t, s).base, desk)
+		p.await(shown)
+		var above string
+		p.eval(`[...document.querySelectorAll('#verdict, #warnings, #clusters section > p:not([hidden])')].map(e => e.innerText).join('\n')`, &above)
+		if strings.Count(above, reason) != 1 || !strings.Contains(above, "the API servers' own logs") {
+			t.Errorf("above the table of servers, the page says:\n%s", above)
+		}
+	}
+}

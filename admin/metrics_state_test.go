@@ -69,6 +69,7 @@ func TestAStateGivesTheSameGaugesAsTheSetters(t *testing.T) {
 	})
 	want := scrapeGauges(t, set)
 	want["upstream_private prod a"], want["upstream_private prod b"] = 0, 0 // they have no setter
+	want["latest_requests_served prod"] = 0
 	if diff := cmp.Diff(want, scrapeGauges(t, read)); diff != "" {
 		t.Errorf("(-set +read):\n%s", diff)
 	}
@@ -78,7 +79,7 @@ func TestTheGaugesRepeatTheConclusionsOfTheStatus(t *testing.T) {
 	m := NewMetrics(Build{})
 	m.Gauges(func() GaugeState {
 		return GaugeState{Clusters: []ClusterStatus{
-			{Name: "lost", FailoverLost: new(true)},
+			{Name: "lost", FailoverLost: new(true), LatestRequests: "served"},
 			{Name: "managed", FailoverLost: new(false), Upstreams: []UpstreamStatus{{ID: "a", State: "DOWN", Cause: "private"}}},
 			{Name: "starting"},
 		}}
@@ -89,6 +90,7 @@ func TestTheGaugesRepeatTheConclusionsOfTheStatus(t *testing.T) {
 	got := scrapeGauges(t, m)
 	for series, want := range map[string]float64{
 		"failover_lost lost": 1, "failover_lost managed": 0, "upstream_private managed a": 1, "certificate_due_timestamp_seconds listener l": 7,
+		"latest_requests_served lost": 1, "latest_requests_served starting": 0,
 	} {
 		if value, has := got[series]; !has || value != want {
 			t.Errorf("%s is %v (present: %t), want %v", series, value, has, want)

@@ -49,7 +49,9 @@ func value(t *testing.T, metrics *admin.Metrics, name, label string) (sum float6
 }
 
 func TestMetricsOfAFinishedRequest(t *testing.T) {
-	caller := &admission.Caller{Identity: identify.Identity{Client: "dev", Person: "ann"}, Grant: new(admission.Grant)}
+	caller := &admission.Caller{
+		Identity: identify.Identity{Client: "dev", Person: "ann"}, Client: new(admission.Client), Grant: new(admission.Grant),
+	}
 	for _, c := range []struct {
 		kind          string
 		record        proxy.Record
@@ -75,7 +77,9 @@ func TestMetricsOfAFinishedRequest(t *testing.T) {
 func TestOnlyTheFailuresOfUnsharedCredentialsAreCountedByClient(t *testing.T) {
 	for unshared, want := range map[bool]float64{true: 1, false: 0} {
 		r, metrics, _ := newRequests(false)
-		caller := &admission.Caller{Identity: identify.Identity{Client: "ann"}, Grant: &admission.Grant{Unshared: unshared}}
+		caller := &admission.Caller{
+			Identity: identify.Identity{Client: "ann"}, Client: new(admission.Client), Grant: &admission.Grant{Unshared: unshared},
+		}
 		r.Begin("", "")
 		r.End("", &proxy.Record{Refused: forward.RefusedCredential, Caller: caller})
 		if got := value(t, metrics, "unshared_credential_failures_total", "ann"); got != want {

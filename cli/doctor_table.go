@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -33,7 +32,7 @@ func findingsTable(found []doctor.Finding) string {
 			b.WriteString(message.OneLine(f.Of) + "\n")
 			previous = ""
 		}
-		group := slices.IndexFunc(groups, func(same []doctor.Finding) bool { return sharedAdvice(same[0]) == sharedAdvice(f) })
+		group := slices.IndexFunc(groups, func(same []doctor.Finding) bool { return same[0].Do == f.Do })
 		if group >= 0 {
 			f.Text = fmt.Sprintf("see [%d] below", group+1)
 		}
@@ -57,7 +56,7 @@ func findingsTable(found []doctor.Finding) string {
 
 // withSharedAdvice returns each group of findings that have the same advice, and several subjects.
 func withSharedAdvice(found []doctor.Finding) [][]doctor.Finding {
-	groups := groupBy(found, sharedAdvice)
+	groups := groupBy(found, func(f doctor.Finding) string { return f.Do })
 	return slices.DeleteFunc(groups, func(same []doctor.Finding) bool {
 		return same[0].Do == "" || !slices.ContainsFunc(same, func(f doctor.Finding) bool { return f.Of != same[0].Of })
 	})
@@ -76,20 +75,7 @@ func writeSharedAdvice(b *strings.Builder, found []doctor.Finding) {
 		}
 		fmt.Fprintf(b, "  %s %s: %s\n", signs[verdict], message.OneLine(strings.Join(slices.Compact(subjects), "; ")), message.OneLine(same[0].Text))
 	}
-	fmt.Fprintf(b, "  → %s\n", message.OneLine(adviceFor(found)))
-}
-
-// sharedAdvice is equal for findings whose advice differs only in number: the process words it for all its servers.
-func sharedAdvice(f doctor.Finding) string { return cause.ForSeveral(f.Do) }
-
-// adviceFor returns the advice that findings share. It is in the plural if several subjects fail the same check.
-func adviceFor(found []doctor.Finding) string {
-	for _, same := range groupBy(found, func(f doctor.Finding) string { return f.Check }) {
-		if slices.ContainsFunc(same, func(f doctor.Finding) bool { return f.Of != same[0].Of }) {
-			return sharedAdvice(found[0])
-		}
-	}
-	return found[0].Do
+	fmt.Fprintf(b, "  → %s\n", message.OneLine(found[0].Do))
 }
 
 // groupBy returns the findings with equal keys, in the order of each key's first finding.

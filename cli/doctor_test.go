@@ -106,19 +106,6 @@ func TestDoctorsTableNamesTheContextInPlaceOfTheDefaultCluster(t *testing.T) {
 	}
 }
 
-func TestDoctorsRemedyForSeveralServersIsInThePlural(t *testing.T) {
-	const one, several = "see the API server's own log", "see the API servers' own logs"
-	found := []doctor.Finding{
-		{Of: "cluster", Check: "failover", Do: one}, {Of: "a", Check: "readyz", Do: one},
-		{Of: "b", Check: "readyz", Do: one}, {Of: "process", Check: "upstreams", Do: several},
-	}
-	for n, want := range map[int]string{2: one, 4: several} {
-		if got := findingsTable(found[:n]); strings.Count(got, "→") != 1 || !strings.Contains(got, want) {
-			t.Errorf("want only %q in\n%s", want, got)
-		}
-	}
-}
-
 func TestDoctorGivesEachRemedyOnce(t *testing.T) {
 	got := findingsTable([]doctor.Finding{
 		{Of: "a", Check: "readyz", Verdict: doctor.Warning, Text: "refuses it", Do: "renew it"},

@@ -69,7 +69,7 @@ configuration /etc/kuberelay/config.yaml, loaded 120m ago
 WARNING: credential eks: exec plugin: exit code 1
   → restore its file, or repair its exec plugin or the credential that requests it; kuberelay doctor shows the error
 WARNING: API server 10.0.0.12:6443 of cluster prod is DOWN: connection refused [31m
-  → check that server: kuberelay keeps probing it
+  → check each affected server: kuberelay keeps probing
 WARNING: peer bastion-2 has a different configuration; it does not say in which section
   → copy the right configuration file and the files that it names to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order
 NOTICE: peer bastion-2 responds over TCP only

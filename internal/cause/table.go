@@ -1,6 +1,6 @@
 package cause
 
-// entry is a row of the table.
+// entry is a row of the table. A remedy is shown once for all upstreams that share it, so it has to fit any number.
 type entry struct {
 	severity   Severity
 	unanswered bool
@@ -15,14 +15,14 @@ type entry struct {
 
 // Remedies that several causes share.
 const (
-	askAboutHost     = "ask kuberelay's operator to check that host"
+	askAboutHost     = "ask kuberelay's operator to check each affected host"
 	askAboutGrants   = "ask kuberelay's operator to give all hosts the same clients and grants"
 	askAboutToken    = "ask kuberelay's operator to repair the hosts' credential"
 	askForKubeconfig = "ask kuberelay's operator for a new kubeconfig, or if it has a token from a login, log in again"
 	followHostReason = "if the host says that your ID token has expired, log in again; " +
 		"otherwise show its reason to kuberelay's operator, who can also issue a new kubeconfig"
-	seeServerLog    = "see the API server's own log"
-	waitForIt       = "wait: kuberelay uses it again once it is ready"
+	seeServerLog    = "see the log of each affected API server"
+	waitForIt       = "wait: kuberelay uses a server again once it is ready"
 	compareServers  = "compare the API servers' authentication flags, service account keys, client CAs and clocks"
 	renewKubeconfig = "renew the credential in the cluster's kubeconfig, or log in again"
 	renewAsOperator = "renew the credential: replace its file, or if init wrote it, run kuberelay renew --kubeconfig=KUBECONFIG " +
@@ -39,34 +39,34 @@ const UnlessServersDisagree = ". Only if some requests with it succeed, " + comp
 const UntilOthersAreProbed = "kuberelay status shows whether the other API servers accept the credential, and what to do"
 
 // unknown is the row of a cause from a later release.
-var unknown = entry{remedy: "check that server: kuberelay keeps probing it", viaHosts: askAboutHost}
+var unknown = entry{remedy: "check each affected server: kuberelay keeps probing", viaHosts: askAboutHost}
 
 var table = map[Cause]entry{
 	None: {severity: Normal},
 
-	Unprobed:   {unanswered: true, remedy: "wait for its first health check"},
+	Unprobed:   {unanswered: true, remedy: "wait for the first health check"},
 	Unresolved: {unanswered: true, remedy: "check this host's network and VPN, and then the name and the resolver (/etc/resolv.conf, resolvectl)"},
 	ClosedPort: {
 		unanswered: true,
-		remedy:     "check that server: nothing listens there, so is the process running, and is the port correct?",
+		remedy:     "check each affected server: nothing listens there, so is the process running, and is the port correct?",
 		viaHosts:   askAboutHost + ": nothing listens there",
 	},
-	NoRoute: {unanswered: true, remedy: "this host has no route to it: check its routes, VPN and firewall"},
+	NoRoute: {unanswered: true, remedy: "this host has no route there: check its routes, VPN and firewall"},
 	ConnectTimeout: {
 		unanswered: true,
-		remedy:     "no packets come back: is the machine up, and does a firewall block this host?",
+		remedy:     "no packets come back: is each affected machine up, and does a firewall block this host?",
 		viaHosts:   "no packets come back: check your network and VPN, and then " + askAboutHost,
 	},
 	Timeout: {
 		unanswered: true,
-		remedy: "check etcd, and the server's load: it may be frozen or overloaded, " +
+		remedy: "check etcd, and each affected server: it may be frozen or overloaded, " +
 			"or something in between drops large packets (MTU)",
 		viaHosts: askAboutHost + ": it accepts connections but does not respond",
 	},
 	Reset: {unanswered: true, remedy: seeServerLog + ", and check any load balancer in front of it", viaHosts: askAboutHost},
 	EgressProxy: {
 		unanswered: true,
-		remedy: "check the egress proxy in proxy-url or HTTPS_PROXY, and that the server is running: the proxy's log says what fails. " +
+		remedy: "check the egress proxy in proxy-url or HTTPS_PROXY, and that each affected server is running: the proxy's log says what fails. " +
 			"To reach a server directly, delete proxy-url, or if the kubeconfig has none, add the server to NO_PROXY",
 	},
 	EgressProxyCertificate: {
@@ -76,16 +76,16 @@ var table = map[Cause]entry{
 	LocalFailure: {unanswered: true, remedy: "check this host's limits on open files and ports"},
 	Private:      {severity: Normal, unanswered: true, text: "not used, which is normal behind a load balancer"},
 
-	NotTLS:     {remedy: "check the server's URL: is it the API server's port, and https?", viaHosts: "check the port in the host's URL"},
-	Protocol:   {remedy: "check the server's URL, and the TLS settings of anything in front of it", viaHosts: askAboutHost},
-	ExpectsTLS: {remedy: "if its port expects TLS, write the server's URL with https:// instead of http://"},
+	NotTLS:     {remedy: "check each affected server's URL: is it an API server's port, and https?", viaHosts: "check the port in each affected host's URL"},
+	Protocol:   {remedy: "check each affected server's URL, and the TLS settings of anything in front of it", viaHosts: askAboutHost},
+	ExpectsTLS: {remedy: "if a server's port expects TLS, write its URL with https:// instead of http://"},
 	CertificateExpired: {
-		remedy:   "renew it on the server (kubeadm certs renew all), and check both clocks",
-		viaHosts: "check your clock, and then ask kuberelay's operator to renew that host's certificate",
+		remedy:   "renew it on each affected server (kubeadm certs renew all), and check both clocks",
+		viaHosts: "check your clock, and then ask kuberelay's operator to renew each affected host's certificate",
 	},
 	CertificateDue: {
 		severity: Warning, remedy: "renew it: kubeadm certs renew all, or the usual way for this cluster",
-		viaHosts: "ask kuberelay's operator to renew that host's certificate",
+		viaHosts: "ask kuberelay's operator to renew each affected host's certificate",
 	},
 	CertificateNotYetValid: {remedy: "check this host's clock, and that of the machine that issued the certificate"},
 	CertificateCAExpired: {
@@ -104,13 +104,13 @@ var table = map[Cause]entry{
 	Hanging:       {remedy: "check etcd, and the load on the API servers", viaHosts: askAboutHost},
 	Starting:      {remedy: waitForIt},
 	ShuttingDown:  {remedy: waitForIt},
-	FailsRequests: {remedy: "see that server's log, and compare its flags and files with those of the others", viaHosts: askAboutHost},
+	FailsRequests: {remedy: "see the log of each affected server, and compare its flags and files with those of the others", viaHosts: askAboutHost},
 
 	Unauthorized: {
 		remedy: renewKubeconfig, operator: renewAsOperator,
 		viaHosts: followHostReason,
 	},
-	ClientCertificate: {remedy: "give the kubeconfig a client certificate that the server accepts: compare its CA and expiry"},
+	ClientCertificate: {remedy: "give the kubeconfig a client certificate that the cluster accepts: compare its CA and expiry"},
 	UnauthorizedHere:  {remedy: "another server accepts the credential: " + compareServers, viaHosts: askAboutHost},
 	ProbedAnonymously: {
 		severity: Warning, text: "API server refuses the probe's credential; health checks continue without it",
@@ -128,8 +128,8 @@ var table = map[Cause]entry{
 	NoGrant: {remedy: askAboutGrants},
 
 	OtherCluster: {
-		remedy:   "remove it where you have named it, or check whether the address was reassigned; after a rebuild of the cluster, restart kuberelay",
-		viaHosts: "ask kuberelay's operator why that host serves another cluster; after a rebuild of the cluster, restart kuberelay",
+		remedy:   "remove each affected server where you have named it, or check whether its address was reassigned; after a rebuild of the cluster, restart kuberelay",
+		viaHosts: "ask kuberelay's operator why a host serves another cluster; after a rebuild of the cluster, restart kuberelay",
 	},
 	OtherPriorityLevel: {
 		text: "seems to belong to another cluster: it names a priority level that this one has never named",
@@ -147,7 +147,7 @@ var table = map[Cause]entry{
 		remedy: askAboutGrants,
 	},
 	Unverified: {
-		remedy:   "check that it is an API server of this cluster, and lets the kubeconfig's user get the namespace kube-system",
+		remedy:   "check that each affected address is an API server of this cluster, and lets the kubeconfig's user get the namespace kube-system",
 		viaHosts: askAboutHost,
 	},
 
@@ -157,10 +157,10 @@ var table = map[Cause]entry{
 	},
 	HostDrained: {
 		severity: Warning, text: "an operator has drained the host",
-		remedy: "none is needed here: after its maintenance, kuberelay's operator undrains it",
+		remedy: "none is needed here: kuberelay's operator undrains a host after its maintenance",
 	},
 	HostRemoved:      {text: "an operator has removed the host", remedy: "ask kuberelay's operator for a kubeconfig with the current hosts"},
-	HostCutOff:       {text: "the host cannot reach the cluster", remedy: "ask kuberelay's operator to check the cluster, and that host's route to it"},
+	HostCutOff:       {text: "the host cannot reach the cluster", remedy: "ask kuberelay's operator to check the cluster, and each affected host's route to it"},
 	HostDegraded:     {text: "none of the host's API servers is READY", remedy: "ask kuberelay's operator to check the cluster"},
 	HostNoAudit:      {text: "the host cannot write its audit log", remedy: askAboutHost},
 	HostUnidentified: {text: "the host does not know its cluster's UID yet", remedy: waitForIt},

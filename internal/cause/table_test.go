@@ -4,7 +4,9 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,6 +58,17 @@ func TestNoRemedyCallsAHostAnAPIServer(t *testing.T) {
 		onlyOfAPIServers := c == CredentialDisputed
 		if remedy := c.Remedy(Reader{ViaHosts: true}); strings.Contains(remedy, "API server") && !onlyOfAPIServers {
 			t.Errorf("%s: %s", c, remedy)
+		}
+	}
+}
+
+func TestEachRemedyFitsSeveralUpstreams(t *testing.T) {
+	one := regexp.MustCompile(`\b(that (server|host)|the (API )?server's|the host's)\b`)
+	for _, row := range append(slices.Collect(maps.Values(table)), unknown) {
+		for _, remedy := range []string{row.remedy, row.operator, row.viaHosts} {
+			if one.MatchString(remedy) {
+				t.Errorf("this points to one upstream: %s", remedy)
+			}
 		}
 	}
 }

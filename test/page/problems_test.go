@@ -87,7 +87,7 @@ func TestThePageNamesTheCauseOfAnOutageOnce(t *testing.T) {
 		p.await(shown)
 		var above string
 		p.eval(`[...document.querySelectorAll('#verdict, #warnings, #clusters section > p:not([hidden])')].map(e => e.innerText).join('\n')`, &above)
-		if strings.Count(above, reason) != 1 || !strings.Contains(above, "the API servers' own logs") {
+		if strings.Count(above, reason) != 1 || !strings.Contains(above, "each affected API server") {
 			t.Errorf("above the table of servers, the page says:\n%s", above)
 		}
 	}

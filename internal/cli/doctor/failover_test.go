@@ -57,7 +57,7 @@ func TestTheOnlyHostIsAHostAlsoWhileItIsDown(t *testing.T) {
 	cluster := served(s, func(*rest.Config) {})
 	cluster.Connection.Hosts = func() ([]string, error) { return []string{s.URL}, nil }
 	s.Down()
-	if f := first(t, examine(t, cluster), "tcp"); !strings.Contains(f.Do, "check that host") {
+	if f := first(t, examine(t, cluster), "tcp"); !strings.Contains(f.Do, "check each affected host") {
 		t.Errorf("%+v", f)
 	}
 }

@@ -130,13 +130,9 @@ func causesOf(servers []health.Status) (causes []cause.Cause) {
 // outageRemedy returns a suffix for an error that lists unusable servers. It is empty under kuberelay serve, whose
 // clients cannot act on it.
 func (c *Cluster) outageRemedy(servers []health.Status) string {
-	causes := causesOf(servers)
-	why := cause.Main(causes)
+	why := cause.Main(causesOf(servers))
 	if !c.personal || why.Serves() || why == cause.Unprobed {
 		return ""
-	}
-	if first := slices.Index(causes, why); slices.Contains(causes[first+1:], why) {
-		return "; " + cause.ForSeveral(c.remedy(why))
 	}
 	return "; " + c.remedy(why)
 }

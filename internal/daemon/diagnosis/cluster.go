@@ -76,7 +76,7 @@ func (r *report) outageRemedy(c admin.ClusterStatus) string {
 	silent := slices.IndexFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return causeOf(u).Unanswered() && causeOf(u) != cause.Private })
 	if silent >= 0 && !main.Unanswered() {
 		u := c.Upstreams[silent]
-		remedy += "; for " + u.ID + ": " + r.remedyForOne(causeOf(u), c)
+		remedy += "; for " + u.ID + ": " + r.remedy(causeOf(u), c)
 	}
 	return remedy
 }

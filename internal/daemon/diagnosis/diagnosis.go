@@ -49,7 +49,6 @@ type Problem struct {
 func Problems(s admin.Status, now time.Time) []Problem {
 	s = withCauses(s)
 	r := report{now: now, of: "process", operator: s.Config != nil}
-	r.countRemedies(s.Clusters)
 	r.process(s)
 	r.credentials(s)
 	r.records(s)
@@ -89,8 +88,6 @@ type report struct {
 	operator bool   // see [cause.Reader]
 	of       string // for the problems that are added next
 	found    []Problem
-
-	upstreamsByRemedy map[string]int
 }
 
 // add adds a problem of which doctor warns.
@@ -112,30 +109,8 @@ func (r *report) setSubject(subject string) { r.found[len(r.found)-1].Subject = 
 // setStillServes marks the error that was added last as one that fails no request.
 func (r *report) setStillServes() { r.found[len(r.found)-1].stillServes = true }
 
-// countRemedies counts the upstreams of all clusters by remedy, because a remedy is shown once for all that share it.
-func (r *report) countRemedies(clusters []admin.ClusterStatus) {
-	r.upstreamsByRemedy = make(map[string]int)
-	for _, c := range clusters {
-		for _, u := range c.Upstreams {
-			why := causeOf(u).Among(causesOf(c))
-			if why == cause.None && (u.Failing != nil || breakerIsOpen(u)) {
-				why = cause.FailsRequests
-			}
-			r.upstreamsByRemedy[r.remedyForOne(why, c)]++
-		}
-	}
-}
-
 // remedy returns the remedy for a cause in a cluster.
 func (r *report) remedy(why cause.Cause, c admin.ClusterStatus) string {
-	remedy := r.remedyForOne(why, c)
-	if r.upstreamsByRemedy[remedy] > 1 {
-		return cause.ForSeveral(remedy)
-	}
-	return remedy
-}
-
-func (r *report) remedyForOne(why cause.Cause, c admin.ClusterStatus) string {
 	return why.Remedy(cause.Reader{Operator: r.operator, ViaHosts: c.ViaHosts})
 }
 

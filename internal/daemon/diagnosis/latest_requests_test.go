@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -59,23 +58,6 @@ func TestCommandsAgreeWithTheLatestRequests(t *testing.T) {
 		warnsOfNext := slices.ContainsFunc(s.Problems, func(p admin.Problem) bool { return p.Check == "failover" })
 		if outage != (result == "failed") || warnsOfNext == outage || s.Problems[0].Severity != Error {
 			t.Errorf("%s: the outage is %q, with %+v", result, s.Clusters[0].Outage, s.Problems)
-		}
-	}
-}
-
-func TestARemedyThatServersShareIsInThePlural(t *testing.T) {
-	dead := admin.UpstreamStatus{State: "DOWN", Cause: string(cause.ClosedPort)}
-	open := admin.UpstreamStatus{State: "READY", Breaker: "open"}
-	for want, c := range map[string]admin.ClusterStatus{
-		"check that server":   {Upstreams: []admin.UpstreamStatus{dead}},
-		"check those servers": {Upstreams: []admin.UpstreamStatus{dead, dead, dead}},
-		"check those hosts":   {ViaHosts: true, Upstreams: []admin.UpstreamStatus{dead, dead}},
-		"those servers' logs": {Ready: true, Upstreams: []admin.UpstreamStatus{open, open}},
-	} {
-		for _, p := range Problems(admin.Status{Clusters: []admin.ClusterStatus{c}}, time.Now()) {
-			if !strings.Contains(p.Remedy, want) {
-				t.Errorf("the remedy is %q, want %q in it", p.Remedy, want)
-			}
 		}
 	}
 }

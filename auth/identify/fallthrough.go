@@ -119,3 +119,22 @@ func (m *Match) MayOverlap(other *Match, issuers []IssuerConfig) bool {
 	}
 	return true
 }
+
+// Groups returns the groups that a match requires: a Unix group, an organization, or the values of list claims.
+func (m *Match) Groups() (groups []string) {
+	switch {
+	case m.UnixGroup != "":
+		return []string{m.UnixGroup}
+	case m.Certificate != nil && m.Certificate.Organization != "":
+		return []string{m.Certificate.Organization}
+	case m.OIDC == nil:
+		return nil
+	}
+	conditions := m.OIDC.conditions()
+	for _, c := range conditions {
+		if declaredList := m.OIDC.List && len(conditions) == 1; declaredList || isList(c.claim) {
+			groups = append(groups, c.value)
+		}
+	}
+	return groups
+}

@@ -29,6 +29,7 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	w = append(w, x.clientWarnings(now)...)
 	w = append(w, x.droppedPathWarnings()...)
 	w = append(w, c.hidingWarnings()...)
+	w = append(w, c.narrowWarnings()...)
 	w = append(w, c.groupWarnings()...)
 	w = append(w, c.userNameWarnings()...)
 	w = append(w, c.issuerWarnings()...)

@@ -1,0 +1,169 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// narrowWarnings warns about each group that takes precedence over a group with more permissions at the same
+// cluster, so that joining it takes permissions away. If neither policy contains the other, no order is better,
+// so there is no warning.
+func (c *Configuration) narrowWarnings() (w []string) {
+	levels := newAccessLevels(c)
+	var more []string
+	for i := range c.Clients {
+		wider, clusters := levels.hiddenBy(i)
+		switch first := &c.Clients[i]; {
+		case wider == nil:
+		case len(w) < message.MaxListed:
+			advice := fmt.Sprintf("move %s above %s", wider.Name, first.Name)
+			if first.People == nil { // it wins in any order
+				advice = fmt.Sprintf("add people to %s, and put it below %s", first.Name, wider.Name)
+			}
+			w = append(w, fmt.Sprintf("client %s hides the wider client %s at cluster %s, because only one applies to a person who matches both: unless that is meant, %s",
+				first.Name, wider.Name, message.List(clusters), advice))
+		default:
+			more = append(more, first.Name)
+		}
+	}
+	if len(more) > 0 {
+		w = append(w, "further clients that hide wider ones: "+message.List(more))
+	}
+	return w
+}
+
+// accessLevel is what a client may do at a cluster where it has a permanent grant.
+type accessLevel struct {
+	policy    *comparedPolicy
+	onRequest bool // it can request another policy there
+}
+
+// accessLevels has the clients with people, which are the ones that can be hidden.
+type accessLevels struct {
+	c        *Configuration
+	policies map[string]*comparedPolicy   // by name; policies with the same rules share a value
+	at       map[string][]*clientsAtLevel // by cluster
+	contains map[[2]*comparedPolicy]bool  // the results of the comparisons that the samples have not decided
+}
+
+type clientsAtLevel struct {
+	accessLevel
+	clients []int // indexes in [Configuration.Clients], ascending
+}
+
+func newAccessLevels(c *Configuration) *accessLevels {
+	l := &accessLevels{
+		c: c, policies: comparedPolicies(c.Policies),
+		at: make(map[string][]*clientsAtLevel), contains: make(map[[2]*comparedPolicy]bool),
+	}
+	for i := range c.Clients {
+		if c.Clients[i].People == nil {
+			continue
+		}
+		for cluster, level := range l.of(&c.Clients[i]) {
+			n := slices.IndexFunc(l.at[cluster], func(known *clientsAtLevel) bool { return known.accessLevel == level })
+			if n < 0 {
+				n = len(l.at[cluster])
+				l.at[cluster] = append(l.at[cluster], &clientsAtLevel{accessLevel: level})
+			}
+			l.at[cluster][n].clients = append(l.at[cluster][n].clients, i)
+		}
+	}
+	return l
+}
+
+// of returns a client's levels by cluster.
+func (l *accessLevels) of(c *Client) map[string]accessLevel {
+	levels := make(map[string]accessLevel, len(c.Grants))
+	for i := range c.Grants {
+		if g := &c.Grants[i]; g.OnRequest == nil && l.policies[g.Policy] != nil {
+			levels[g.Cluster] = accessLevel{policy: l.policies[g.Policy]}
+		}
+	}
+	for i := range c.Grants {
+		g := &c.Grants[i]
+		if level, permanent := levels[g.Cluster]; permanent && g.OnRequest != nil && l.policies[g.Policy] != level.policy {
+			level.onRequest = true
+			levels[g.Cluster] = level
+		}
+	}
+	return levels
+}
+
+// hiddenBy returns a wider client that client i hides, and the clusters where it does. It returns nil if there is none.
+func (l *accessLevels) hiddenBy(i int) (wider *Client, clusters []string) {
+	group := l.c.Clients[i].asGroup()
+	if len(group.Match) == 0 {
+		return nil, nil
+	}
+	byClient := make(map[int][]string)
+	first := len(l.c.Clients)
+	for cluster, own := range l.of(&group) {
+		for _, other := range l.at[cluster] {
+			j := l.firstHidden(i, &group, own, other)
+			if j >= 0 {
+				byClient[j] = append(byClient[j], cluster)
+				first = min(first, j)
+			}
+		}
+	}
+	if len(byClient) == 0 {
+		return nil, nil
+	}
+	slices.Sort(byClient[first])
+	return &l.c.Clients[first], byClient[first]
+}
+
+// firstHidden returns the first of others that client i hides, if they are wider than own. Otherwise it returns -1.
+func (l *accessLevels) firstHidden(i int, group *Client, own accessLevel, others *clientsAtLevel) int {
+	candidates := others.clients
+	if group.People != nil { // it wins only over later clients
+		later, _ := slices.BinarySearch(candidates, i+1)
+		candidates = candidates[later:]
+	}
+	if len(candidates) == 0 || !l.covers(others.accessLevel, own) || l.covers(own, others.accessLevel) {
+		return -1
+	}
+	for _, j := range candidates {
+		if group.mayWinOver(&l.c.Clients[j], true, l.c.Issuers) {
+			return j
+		}
+	}
+	return -1
+}
+
+// covers reports whether wide allows all that narrow does.
+func (l *accessLevels) covers(wide, narrow accessLevel) bool {
+	if narrow.onRequest && !wide.onRequest {
+		return false
+	}
+	if wide.policy == narrow.policy {
+		return true
+	}
+	if !wide.policy.allowsSamplesOf(narrow.policy) {
+		return false
+	}
+	key := [2]*comparedPolicy{wide.policy, narrow.policy}
+	contains, known := l.contains[key]
+	if !known {
+		contains = len(narrow.policy.spec.Beyond(wide.policy.spec, 1)) == 0
+		l.contains[key] = contains
+	}
+	return contains
+}
+
+// asGroup returns a copy of the client without the matches that name an individual. Those are a deliberate choice
+// for that person.
+func (c *Client) asGroup() Client {
+	group := *c
+	group.Match = nil
+	for i := range c.Match {
+		m := &c.Match[i]
+		if len(m.Groups()) > 0 || (m.OIDC != nil && c.People != nil) {
+			group.Match = append(group.Match, *m)
+		}
+	}
+	return group
+}

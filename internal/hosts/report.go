@@ -22,6 +22,9 @@ type Report struct {
 	List
 	// Cluster is the host's name for the probed cluster; "" if the client has no grant for it.
 	Cluster string `json:"cluster,omitempty"`
+	// Client is the caller's own client at the probed cluster, as CLIENT or CLIENT/PERSON. Releases up to v0.15.0 do
+	// not set it.
+	Client string `json:"client,omitempty"`
 	// UID is the UID of the cluster's kube-system namespace, if the host knows it.
 	UID string `json:"uid,omitempty"`
 	// UIDCached says that the host has not read the UID since its start. The cluster may have been rebuilt since.

@@ -145,6 +145,9 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	ofMore = bySubject(slices.Concat(ofMore, ofUnlisted, unverified))
 	s.further = slices.DeleteFunc(responding(slices.Concat(more, unlisted)), func(target *server) bool { return !target.verified })
 	d.reportFailover(f, s)
+	if !d.serversOnly && d.options.File == "" {
+		s.reportClient(ctx, f)
+	}
 	if !d.serversOnly {
 		d.groups(ctx, f, s)
 		d.progress(ctx, f, s)

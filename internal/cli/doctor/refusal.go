@@ -9,12 +9,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // askOperator is the advice for a refusal by kuberelay. The refusal's message has the details.
 const askOperator = "follow that reason, or show it to kuberelay's operator"
+
+// longestQuote is how many bytes of a server's text a finding repeats.
+const longestQuote = 500
 
 // refusal is a response with which a kuberelay refuses the kubeconfig's user, without asking the cluster.
 type refusal struct {
@@ -23,12 +27,11 @@ type refusal struct {
 }
 
 func (r *refusal) String() string {
-	const longest = 500
 	what := "refuses you"
 	if r.code >= http.StatusInternalServerError {
 		what = "cannot serve you"
 	}
-	return fmt.Sprintf("kuberelay %s (%d): %s", what, r.code, message.Cut(message.OneLine(r.Message), longest))
+	return fmt.Sprintf("kuberelay %s (%d): %s", what, r.code, message.Cut(message.OneLine(r.Message), longestQuote))
 }
 
 // refusal returns nil unless kuberelay itself refused the request.
@@ -75,6 +78,19 @@ func checkAccess(f *findings, target *server, a response) bool {
 	}
 	f.fail("access", remedy, "%s", r)
 	return false
+}
+
+// reportClient names the client that applies to the kubeconfig's user, if the server is a kuberelay host that says so.
+func (s *clusterState) reportClient(ctx context.Context, f *findings) {
+	report := s.hostReport(ctx, *s.responsive[0])
+	if report == nil || report.Client == "" {
+		return
+	}
+	text := "you are client " + message.Cut(message.OneLine(report.Client), longestQuote)
+	if _, _, isPerson := revocable.Name(report.Client).Split(); isPerson {
+		text += ", the first that matches you, so no other applies at this cluster"
+	}
+	f.ok("client", "%s", text)
 }
 
 // gatewayForbidsAll reports whether a probed server returns a 403 that is not Kubernetes's even for /api, which every

@@ -1,11 +1,13 @@
 package doctor
 
 import (
+	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	own "github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
@@ -40,5 +42,17 @@ func TestARefusalByKuberelayIsQuoted(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAHostsReportNamesTheClient(t *testing.T) {
+	for client, want := range map[string]string{"ci": "you are client ci", "dev/ann\x1b": ", the first that matches you"} {
+		s := fakeapi.New(t, fakeapi.Options{})
+		s.Handle("GET /readyz", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_ = json.NewEncoder(w).Encode(hosts.Report{Cluster: "prod", Client: client})
+		}))
+		if f := first(t, examine(t, served(s, nil)), "client"); !strings.Contains(f.Text, want) || strings.Contains(f.Text, "\x1b") {
+			t.Errorf("%+v, want %q", f, want)
+		}
 	}
 }

@@ -56,7 +56,9 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 		f.fail("listeners", "add "+who.Method()+" to the identify of a listener", "no listener accepts it")
 	}
 	others := grantsOf(ctx, f, cfg, clients, &who)
-	d.revoked(ctx, f, cfg, clients, append(others, who))
+	used := slices.Concat(others, []identify.Identity{who})
+	passedOver(f, clients, used)
+	d.revoked(ctx, f, cfg, clients, used)
 	return d.withConfigFlag(f.list)
 }
 
@@ -84,6 +86,16 @@ func grantsOf(
 		f.fail("grant", "add one to the client", "client %s has no grant", who.Client)
 	}
 	return others
+}
+
+// passedOver names the clients that a token matches, and that apply at no cluster. used are the identities that do.
+func passedOver(f *findings, clients *identify.Directory, used []identify.Identity) {
+	names := slices.DeleteFunc(used[0].Names(clients), func(name string) bool {
+		return slices.ContainsFunc(used, func(i identify.Identity) bool { return i.Name() == name })
+	})
+	if len(names) > 0 {
+		f.ok("client", "only one client applies at a cluster, so these matches do not count: %s", message.List(names))
+	}
 }
 
 // refused adds the error that the client gets, or the logged error if that has more detail. It splits the

@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,6 +22,10 @@ func TestATokenHasTheGrantsToWhichItsClientFallsThrough(t *testing.T) {
 		found := Token(t.Context(), Options{File: write(t, f.path("config.yaml"), edited), Timeout: plenty}, token)
 		if got := first(t, found, "grant"); !strings.Contains(got.Text, want) {
 			t.Errorf("with fallThrough: %s, got %+v, want %q", fallThrough, got, want)
+		}
+		passesOver := func(f Finding) bool { return f.Check == "client" && strings.Contains(f.Text, "do not count: team/") }
+		if slices.ContainsFunc(found, passesOver) != (fallThrough == "false") {
+			t.Errorf("with fallThrough: %s, got %+v", fallThrough, found)
 		}
 	}
 }

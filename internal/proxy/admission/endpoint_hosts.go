@@ -62,6 +62,7 @@ func (in *incoming) serveHosts(escaped string) {
 	default:
 		report := shared.Report(cluster)
 		report.List = shared.List()
+		report.Client = client.Name
 		ofHealthChecks := report.Problem == hosts.Degraded || report.Problem == hosts.ProbeCredential
 		if report.Problem == "" || ofHealthChecks { // they may use the same credential
 			report.Problem = cmp.Or(client.credentialProblem(cluster), report.Problem)

@@ -25,7 +25,11 @@ func (s shared) NeedsPayload() bool {
 // grant that the client would use for the action in question. Review also refuses a write that needs
 // more than the policy allows.
 func (s shared) Review() *forward.Failure {
-	s.reviewFailure = s.review()
+	if refused := s.review(); refused != nil {
+		named := *refused
+		named.Answer = s.Caller.Client.namedIn(named.Answer)
+		s.reviewFailure = &named
+	}
 	s.Buffered(s.Body.Payload)
 	return s.reviewFailure
 }

@@ -69,6 +69,7 @@ type incoming struct {
 
 	purpose     string             // usually the requested cluster: see [identify.Directory.For]
 	identity    *identify.Identity // nil until the client is authenticated
+	client      *Client            // the identity's; nil until then, and if it is revoked
 	request     *policy.Request    // nil until the request is parsed
 	cluster     string
 	prefix      string // /clusters/NAME, if the request's path began with that
@@ -216,6 +217,7 @@ func (in *incoming) checkForm() (escaped string, ok bool) {
 
 // deny responds to a refused request, and audits it.
 func (in *incoming) deny(reason string, a answer.Status) {
+	a = in.client.namedIn(a)
 	in.auditRefusal(reason, a)
 	in.refuse(reason, a)
 }

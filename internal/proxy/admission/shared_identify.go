@@ -113,6 +113,7 @@ func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
 		in.deny(admin.DeniedRevoked, answer.Unauthenticated(errReplaced))
 		return nil, false
 	}
+	in.client = client
 	in.access.Directory.Served(in.identity)
 	if stream, ok := in.w.(interface{ Identified() }); ok {
 		stream.Identified() // the client's HTTP/2 connection may have many requests from now on

@@ -1,0 +1,32 @@
+package admission
+
+import (
+	"net/http"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// namedIn returns a 403 with the client's name before its message, and any other response unchanged. A person
+// in several groups could not tell otherwise whose grant has applied. No other client is ever named. c may be nil.
+func (c *Client) namedIn(a answer.Status) answer.Status {
+	if c == nil || a.Code != http.StatusForbidden || a.Document != nil || c.isOfRun() {
+		return a
+	}
+	name := "client " + c.Name
+	if _, _, isPerson := revocable.Name(c.Name).Split(); isPerson {
+		name += " (the first that matches you, so no other applies)"
+	}
+	a.Message = name + ": " + a.Message
+	return a
+}
+
+// isOfRun reports whether kuberelay run has made up the client, whose name then means nothing to its user.
+func (c *Client) isOfRun() bool {
+	for _, g := range c.Grants {
+		if g.KubeconfigUser {
+			return true
+		}
+	}
+	return false
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
@@ -17,24 +18,34 @@ import (
 
 const canILong = `Check whether a client's policy allows a request, and show the deciding rule.
 
-The command reads only the configuration file. For a real request to succeed,
-the cluster's RBAC must also allow it for the client's Kubernetes user.
+The command reads only the configuration file, so it also works in a repository.
+It knows nothing of revocations or approved access requests. For a real request
+to succeed, the cluster's RBAC must also allow it for the Kubernetes user.
 
 The arguments after the client are the same as for "kubectl auth can-i". Include
 the API group for resources outside the core group, as in deployments.apps. You
 can also name a person as CLIENT/PERSON; all people in a client share one
 policy.
 
-The exit code is 0 if the request is allowed, 1 if it is denied, and 2 if the
-arguments are invalid.`
+To find out which client applies to a person, replace CLIENT with --as, and add
+--as-group for each of their groups. The command chooses the client as
+"kuberelay serve" does. It tries the person as a Unix user, with a certificate
+and with an ID token, and prints an answer for each client that results.
+
+The exit code is 0 if the request is allowed, and 1 if it is denied. It is 2 if
+the arguments or the file are invalid, or if the answers for a person differ.`
 
 // canIFlags holds the command line's flags.
-type canIFlags struct{ file, cluster, namespace, subresource string }
+type canIFlags struct {
+	file, cluster, namespace, subresource string
+	person                                identify.Person // from --as and its related flags
+	uid                                   uint32
+}
 
 func newCanI(s streams) *cobra.Command {
 	f := &canIFlags{}
 	cmd := &cobra.Command{
-		Use:   "can-i CLIENT VERB RESOURCE[/NAME] [options]",
+		Use:   "can-i (CLIENT | --as=NAME) VERB RESOURCE[/NAME] [options]",
 		Short: "Check whether a client's policy allows a request",
 		Long:  canILong,
 		Example: `# Check whether alice can exec into pods in the namespace team-a
@@ -42,24 +53,40 @@ COMMAND alice create pods --subresource=exec --namespace=team-a
 
 # Check whether she can scale a deployment and read the server's version
 COMMAND alice patch deployments.apps --subresource=scale -n team-a
-COMMAND alice get /version`,
+COMMAND alice get /version
+
+# Check whether a member of two groups can delete pods
+COMMAND --as=ann@example.org --as-group=dev --as-group=ops delete pods`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 3 {
-				return &usageError{cmd, errors.New("want a client, a verb and a resource, such as alice get pods")}
+			if err := f.checkArguments(cmd.Flags(), args); err != nil {
+				return &usageError{cmd, err}
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, s, args[0], args[1], args[2]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := f.run(cmd, s, args)
+			if err != nil && !errors.Is(err, errNo) {
+				return &usageError{cmd, err} // exit code 2, because 1 means "no"
+			}
+			return err
+		},
 	}
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
 		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
-		fs.StringVar(&f.cluster, "cluster", "", "Name of the cluster. Can be omitted if the client has a grant for only one.")
+		fs.StringVar(&f.cluster, "cluster", "", "Name of the cluster. Can be omitted if there is only one, or if CLIENT has a grant for only one.")
 		fs.StringVarP(&f.namespace, "namespace", "n", "", "Namespace of the request. Default: all namespaces.")
 		fs.StringVar(&f.subresource, "subresource", "", "Subresource, such as exec or log.")
+		fs.StringVar(&f.person.Name, "as", "",
+			"A person's Unix user name, certificate common name, or name in ID tokens, without people.prefix.")
+		fs.StringArrayVar(&f.person.Groups, "as-group", nil,
+			"One of the person's Unix groups, certificate organizations or OIDC groups. Can be repeated.")
+		fs.Uint32Var(&f.uid, "as-uid", 0, "The person's Unix user ID, for clients that match by uid. Ignored unless given.")
 	})
-	complete(cmd, "namespace")
+	for _, name := range []string{"namespace", "as", "as-group", "as-uid"} {
+		complete(cmd, name)
+	}
 	complete(cmd, "subresource", "exec", "attach", "portforward", "log", "status", "scale")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	completeFromConfiguration(cmd, &f.file, "cluster", setup.ClusterNames)
@@ -70,123 +97,91 @@ COMMAND alice get /version`,
 // negative result.
 var errNo = errors.New("no")
 
-func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource string) error {
+func (f *canIFlags) checkArguments(flags *pflag.FlagSet, args []string) error {
+	forPerson := slices.ContainsFunc([]string{"as", "as-group", "as-uid"}, flags.Changed)
+	switch {
+	case forPerson && f.person.Name == "":
+		return errors.New("name the person with --as, in place of a client")
+	case forPerson && len(args) != 2:
+		return errors.New("with --as, want a verb and a resource but no client, such as --as=ann get pods")
+	case !forPerson && len(args) != 3:
+		return errors.New("want a client, a verb and a resource, such as alice get pods")
+	}
+	return nil
+}
+
+func (f *canIFlags) run(cmd *cobra.Command, s streams, args []string) error {
+	verb := args[len(args)-2]
+	resource := args[len(args)-1]
 	question := policy.Question{Verb: verb, Resource: resource, Subresource: f.subresource, Namespace: f.namespace}
 	if !strings.HasPrefix(resource, "/") {
 		question.Resource, question.Name, _ = strings.Cut(resource, "/")
 	}
 	request, err := question.Request()
 	if err != nil {
-		return &usageError{cmd, err}
+		return err
 	}
-	cfg, err := readConfiguration(f.file)
+	cfg, err := readPermissions(f.file)
 	if err != nil {
 		return err
 	}
-	grants, err := f.grants(cfg, client)
-	if err != nil {
-		return &usageError{cmd, err} // exit code 2, because 1 means "no"
+	q := &canIQuestion{cfg: cfg, request: request, resource: question.Resource}
+	if f.person.Name == "" {
+		return f.askForClient(s, q, args[0])
 	}
-	grant := grants[0]
-	if grant.Refused && grant.OnRequest == nil {
-		fmt.Fprintf(s.out, "no - the grant for cluster %s is refused: correct what kuberelay check reports\n", grant.Cluster)
-		return errNo
+	if cmd.Flags().Changed("as-uid") {
+		f.person.UID = &f.uid
 	}
-	i, d, err := decide(cfg, grant, request)
-	if err != nil {
-		return err
-	}
-	if d.Allowed && grant.OnRequest == nil {
-		_, err = fmt.Fprintf(s.out, "yes - %s\n%s\n", d.Reason(), rbacReminder(grant, d, client))
-		return err
-	}
-	if grant.OnRequest == nil {
-		fmt.Fprintf(s.out, "no - %s\n", d.Reason())
-	} else {
-		fmt.Fprintln(s.out, "no - the client has nothing on the cluster without a request")
-	}
-	for _, grant := range grants {
-		if _, d, err := decide(cfg, grant, request); err == nil && d.Allowed && !grant.Refused {
-			fmt.Fprintf(s.out, "The client can request it for a time: kuberelay request %s\n%s\n",
-				grant.Policy, rbacReminder(grant, d, client))
-			return errNo
-		}
-	}
-	looksSingular := !strings.HasSuffix(question.Resource, "s") && !strings.Contains(question.Resource, ".")
-	if !d.Allowed && !strings.HasPrefix(resource, "/") && looksSingular {
-		fmt.Fprintf(s.err, "Resources are written in the plural, as in RBAC: did you mean %ss?\n", question.Resource)
-	}
-	if groups := cfg.Policies[i].GroupsOf(question.Resource); len(groups) > 0 && !slices.Contains(groups, "") {
-		fmt.Fprintf(s.err, "Its rules name %s in the group %s: ask for %s.%s.\n",
-			question.Resource, groups[0], question.Resource, groups[0])
-	}
-	return errNo
+	return f.askForPerson(cmd.Context(), s, q)
 }
 
-// decide returns what the policy of a grant says about a request, and the policy's index.
-func decide(cfg *config.Configuration, g *config.Grant, request *policy.Request) (i int, d policy.Decision, err error) {
-	i = slices.IndexFunc(cfg.Policies, func(p policy.Config) bool { return p.Name == g.Policy })
-	compiled, err := policy.Compile(cfg.Policies[i]) // validation guarantees that the policy exists
-	if err != nil {
-		return i, d, err
-	}
-	return i, g.ListNamespaces.Apply(compiled).Decide(request), nil
-}
-
-// grants returns the client's grants for the cluster, with onRequest grants last. It returns an error
-// if there are none.
-func (f *canIFlags) grants(cfg *config.Configuration, client string) (all []*config.Grant, err error) {
-	name, person, hasPerson := revocable.Name(client).Split()
-	i := slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == name })
-	if i < 0 {
-		return nil, fmt.Errorf("%s has no client %q", f.file, name)
-	}
-	c := &cfg.Clients[i]
+// askForClient answers for CLIENT or CLIENT/PERSON.
+func (f *canIFlags) askForClient(s streams, q *canIQuestion, argument string) error {
+	name, person, hasPerson := revocable.Name(argument).Split()
+	c := clientNamed(q.cfg, name)
 	switch {
+	case c == nil:
+		return fmt.Errorf("%s has no client %q: for a member of a group, use --as and --as-group", f.file, name)
 	case hasPerson && c.People == nil:
-		return nil, fmt.Errorf("client %s is one person or program: omit /%s", name, person)
+		return fmt.Errorf("client %s is one person or program: omit /%s", name, person)
 	case hasPerson && person == "":
-		return nil, errors.New("the person's name is missing after the slash")
+		return errors.New("the person's name is missing after the slash")
 	}
+	grants, err := f.grants(c)
+	if err != nil {
+		return err
+	}
+	a, err := q.answer(grants, person)
+	if err != nil {
+		return err
+	}
+	if c.People != nil && len(q.cfg.Clients) > 1 {
+		a.hints += "Another client may take precedence for a person: to find out, use --as and --as-group.\n"
+	}
+	if err := a.print(s); err != nil {
+		return err
+	}
+	return a.result()
+}
+
+// grants returns the client's grants for the cluster. It returns an error if there are none.
+func (f *canIFlags) grants(c *config.Client) ([]*config.Grant, error) {
 	var clusters []string
 	for j := range c.Grants {
 		if cluster := c.Grants[j].Cluster; !slices.Contains(clusters, cluster) {
 			clusters = append(clusters, cluster)
 		}
 	}
-	clusterImplied := f.cluster == "" && len(clusters) == 1
-	for _, onRequest := range []bool{false, true} {
-		for j := range c.Grants {
-			g := &c.Grants[j]
-			forCluster := g.Cluster == f.cluster || clusterImplied
-			if (g.OnRequest != nil) == onRequest && forCluster {
-				all = append(all, g)
-			}
-		}
-	}
 	switch {
-	case len(all) > 0:
-		return all, nil
 	case len(clusters) == 0:
-		return nil, fmt.Errorf("client %s has no grant, and may use no cluster", name)
+		return nil, fmt.Errorf("client %s has no grant, and may use no cluster", c.Name)
+	case f.cluster == "" && len(clusters) == 1:
+		return grantsFor(c, clusters[0]), nil
 	case f.cluster == "":
 		return nil, fmt.Errorf("client %s may use several clusters: add --cluster, one of %s",
-			name, strings.Join(clusters, ", "))
+			c.Name, strings.Join(clusters, ", "))
+	case !slices.Contains(clusters, f.cluster):
+		return nil, fmt.Errorf("client %s has no grant for cluster %s, only for %s", c.Name, f.cluster, strings.Join(clusters, ", "))
 	}
-	return nil, fmt.Errorf("client %s has no grant for cluster %s, only for %s", name, f.cluster, strings.Join(clusters, ", "))
-}
-
-// rbacReminder names the user for whom the cluster's RBAC must also allow the request.
-func rbacReminder(g *config.Grant, d policy.Decision, client string) string {
-	who := "the user of credential " + g.Credential
-	if g.Impersonate.User != "" && d.Rule != policy.OwnNamespaces {
-		who = g.Impersonate.User
-	}
-	if _, person, hasPerson := revocable.Name(client).Split(); hasPerson {
-		who = strings.ReplaceAll(who, "{person}", person)
-	}
-	if strings.Contains(who, "{person}") {
-		who = "each person"
-	}
-	return fmt.Sprintf("The RBAC of cluster %s must allow it as well, for %s.", g.Cluster, who)
+	return grantsFor(c, f.cluster), nil
 }

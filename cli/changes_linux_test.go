@@ -163,3 +163,21 @@ func TestReplacingAndRemoving(t *testing.T) {
 	repository.expect(1, "--file-only", "check")
 	repository.expect(0, "ok, 1 cluster", "check --file-only")
 }
+
+func TestReviewingATeamsFileInARepository(t *testing.T) {
+	h, _, _ := newTeamHosts(t)
+	repository := issuingHost{t, t.TempDir()}
+	old := filepath.Join(repository.dir, "old.yaml")
+	write(t, old, read(t, h.path("config.yaml")))
+	const carol = `- {name: carol, match: [{unixUser: carol}], fallThrough: true, grants: [{cluster: prod, credential: prod, policy: read-only, impersonate: {user: carol}}]}`
+	write(t, filepath.Join(repository.dir, "config.yaml"), strings.Replace(read(t, old), "\nlisteners:", carol+"\nlisteners:", 1))
+	os.RemoveAll(h.dir)
+
+	got := repository.expect(0, `changes permissions:\n  carol: may now use cluster prod \(policy read-only\)\n$`, "check --file-only --against="+old)
+	if strings.Contains(got, "warning") {
+		t.Error(got)
+	}
+	repository.expect(0, "yes - (?s:.*)Client data/ann@example.org applies", "can-i --as=ann@example.org --as-group=data get pods")
+	repository.expect(0, `\nalice .*\nengineering \(group\) .*\ndata \(group\) .*\ncarol `, "users list")
+	repository.expect(0, "kind: ClusterRole", "rbac --impersonation=constrained --subject=User:a --probe-subject=User:a")
+}

@@ -42,55 +42,89 @@ To preview a reload, use --against-running. That shows whose permissions would
 change, which other changes can affect access or need a restart, and whether
 recordings might be deleted. The preview does not affect the exit code.
 
-Warnings go to standard error. Examples are a client without a grant, a policy
-that does not allow API discovery, and a typographic quote in a value.
+To review a change, use --against with the earlier version of the file. That
+shows the same changes to permissions and access. With --file-only, it needs
+nothing but the two files.
+
+Warnings go to standard error. Examples are a client without a grant, a group
+that hides a wider one, and a policy that does not allow API discovery.
 
 The exit code is 1 if there are errors.`
 
+// checkFlags holds the command line's flags.
+type checkFlags struct {
+	control
+	against                  string
+	againstRunning, fileOnly bool
+}
+
 func newCheck(s streams) *cobra.Command {
-	var c control
-	var against, fileOnly bool
+	f := &checkFlags{}
 	cmd := &cobra.Command{
-		Use:   "check [--config=FILE] [--file-only] [--against-running]",
+		Use:   "check [--config=FILE] [--file-only] [--against=FILE | --against-running]",
 		Short: "Validate a configuration file",
 		Long:  checkLong,
 		Example: `# Validate the file, then reload it
 COMMAND --config=/etc/kuberelay/config.yaml && kuberelay reload
 
 # Show whose permissions a reload would change
-COMMAND --against-running`,
+COMMAND --against-running
+
+# Show whose permissions a pull request changes
+COMMAND --file-only --config=config.yaml \
+  --against=<(git show main:config.yaml)`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var err error
-			if fileOnly {
-				err = check(s, c.config, true)
-			} else if err = needsSudo(c.config); err == nil {
-				err = daemonuser.Of(c.config).Do(func() error { return check(s, c.config, false) })
-			}
-			mayReload := err == nil || errors.Is(err, errMayReload) || errors.Is(err, errUnsafe)
-			if !against || !mayReload {
-				return err
-			}
-			compareErr := c.do(cmd, func(ctx context.Context, client *admin.Client) error {
-				return compare(ctx, s, client, c.config)
-			})
-			if err != nil && compareErr != nil {
-				printWarnings(s, []string{"no preview: " + compareErr.Error()})
-			}
-			return cmp.Or(err, compareErr)
-		},
+		RunE:                  func(cmd *cobra.Command, _ []string) error { return f.run(cmd, s) },
 	}
-	cmd.Flags().StringVar(&c.config, "config", defaultConfig, "Path to the configuration file.")
-	cmd.Flags().BoolVar(&fileOnly, "file-only", false,
+	cmd.Flags().StringVar(&f.config, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().BoolVar(&f.fileOnly, "file-only", false,
 		"If true, check only the configuration file, not this machine or the files that it refers to.")
-	cmd.Flags().BoolVar(&against, "against-running", false,
+	cmd.Flags().StringVar(&f.against, "against", "",
+		"Path to an earlier version of the file. Show whose permissions change from that version.")
+	cmd.Flags().BoolVar(&f.againstRunning, "against-running", false,
 		"If true, compare with the running configuration and show whose permissions would change.")
-	cmd.Flags().StringVar(&c.socket, "control-socket", "",
+	cmd.Flags().StringVar(&f.socket, "control-socket", "",
 		"Path to the control socket of the running process. Default: the file's admin.controlSocket.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	_ = cmd.MarkFlagFilename("against", "yaml", "yml")
 	return cmd
+}
+
+func (f *checkFlags) run(cmd *cobra.Command, s streams) error {
+	switch {
+	case cmd.Flags().Changed("against") && f.against == "":
+		return &usageError{cmd, errors.New("--against is empty: name the earlier version of the file")}
+	case f.against != "" && f.againstRunning:
+		return &usageError{cmd, errors.New("--against cannot be combined with --against-running")}
+	}
+	file := &sharedFile{path: f.config}
+	err := f.validate(s, file)
+	mayReload := err == nil || errors.Is(err, errMayReload) || errors.Is(err, errUnsafe)
+	var compareErr error
+	switch {
+	case mayReload && f.against != "":
+		compareErr = compareFiles(s, &sharedFile{path: f.against}, file)
+	case mayReload && f.againstRunning:
+		compareErr = f.do(cmd, func(ctx context.Context, client *admin.Client) error {
+			return compare(ctx, s, client, f.config)
+		})
+	}
+	if err != nil && compareErr != nil {
+		printWarnings(s, []string{"no preview: " + compareErr.Error()})
+	}
+	return cmp.Or(err, compareErr)
+}
+
+func (f *checkFlags) validate(s streams, file *sharedFile) error {
+	if f.fileOnly {
+		return check(s, file, true)
+	}
+	if err := needsSudo(f.config); err != nil {
+		return err
+	}
+	return daemonuser.Of(f.config).Do(func() error { return check(s, file, false) })
 }
 
 // needsSudo returns an error if the current user needs sudo to read a configuration's files.
@@ -103,12 +137,13 @@ func needsSudo(file string) error {
 
 // check prints the problems to standard output, where other programs read them. The
 // error says how many there are.
-func check(s streams, file string, fileOnly bool) error {
-	load := config.Check
-	if fileOnly {
-		load = readShared
+func check(s streams, shared *sharedFile, fileOnly bool) error {
+	file := shared.path
+	load := shared.parse
+	if !fileOnly {
+		load = func() (*config.Configuration, error) { return config.Check(file) }
 	}
-	cfg, err := load(file)
+	cfg, err := load()
 	if found, ok := errors.AsType[strictyaml.Problems](err); ok {
 		for _, problem := range found {
 			fmt.Fprintln(s.out, problem)
@@ -201,12 +236,4 @@ func printWarnings(s streams, warnings []string) {
 	for _, warning := range warnings {
 		fmt.Fprintf(s.err, "warning: %s\n", warning)
 	}
-}
-
-func readShared(file string) (*config.Configuration, error) {
-	content, err := strictyaml.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	return config.ParseShared(content, file)
 }

@@ -20,12 +20,12 @@ func compare(ctx context.Context, s streams, client *admin.Client, file string) 
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(s.out, comparisonText(changes))
+	_, err = fmt.Fprintln(s.out, comparisonText("A reload", changes))
 	return err
 }
 
-// comparisonText arranges the lines of [configdiff.Plan.Preview].
-func comparisonText(changes []string) string {
+// comparisonText arranges the lines of [configdiff.Plan.Preview]. subject is what makes the changes.
+func comparisonText(subject string, changes []string) string {
 	var permissions, access, remarks string
 	for _, change := range changes {
 		switch {
@@ -45,13 +45,13 @@ func comparisonText(changes []string) string {
 	}
 	var lists []string
 	if permissions != "" {
-		lists = append(lists, "A reload changes permissions:"+permissions)
+		lists = append(lists, subject+" changes permissions:"+permissions)
 	}
 	if access != "" {
-		lists = append(lists, "A reload changes settings that can affect access:"+access)
+		lists = append(lists, subject+" changes settings that can affect access:"+access)
 	}
 	if len(lists) == 0 {
-		return "A reload changes nobody's permissions." + remarks
+		return subject + " changes nobody's permissions." + remarks
 	}
 	return strings.Join(lists, "\n") + remarks
 }

@@ -13,7 +13,7 @@ func TestThePreviewSortsTheLinesOfAPlan(t *testing.T) {
 		"A reload changes nobody's permissions.\nThese fields take effect only at the next restart: stateFile": {"waiting for a restart: stateFile"},
 		"A reload would be rejected, and apply none of the changes:\n  why":                                    {"the whole reload would be rejected: why"},
 	} {
-		if got := comparisonText(lines); got != want {
+		if got := comparisonText("A reload", lines); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

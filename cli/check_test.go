@@ -96,7 +96,7 @@ func TestCheckAgainstTheRunningProcess(t *testing.T) {
 
 func TestCheckTellsRecordingsFromRights(t *testing.T) {
 	const want = "A reload changes nobody's permissions.\nAfter a reload, earlier recordings stay in /a."
-	if got := comparisonText([]string{"earlier recordings stay in /a"}); got != want {
+	if got := comparisonText("A reload", []string{"earlier recordings stay in /a"}); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -37,10 +37,10 @@ do. On any version, the command warns if a credential can impersonate arbitrary
 users or groups, since that includes administrators.
 
 The command queries the cluster for its version and for each credential's user
-name. To run it offline, pass --impersonation and --subject. It changes nothing
-and prints no credentials, but it does run credential plugins. When run as root,
-it runs them as the user that kuberelay runs as. It runs none if other users can
-change the configuration.`
+name. To run it with only the configuration file, pass --impersonation,
+--subject and --probe-subject. It changes nothing and prints no credentials, but
+it does run credential plugins. When run as root, it runs them as the user that
+kuberelay runs as. It runs none if other users can change the configuration.`
 
 // rbacFlags holds the command line's flags.
 type rbacFlags struct {
@@ -102,7 +102,7 @@ func (f *rbacFlags) run(cmd *cobra.Command, s streams) error {
 	if err != nil {
 		return &usageError{cmd, err}
 	}
-	cfg, err := readConfiguration(f.file)
+	cfg, err := readPermissions(f.file)
 	if err != nil {
 		return err
 	}

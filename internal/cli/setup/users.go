@@ -21,9 +21,15 @@ const (
 	AuthToken       Auth = "token"
 )
 
-// User is one grant of a client that stands for one person or program: see [userOf].
+// User is one grant of a client that stands for one person or program (see [userOf]), or for a group.
 type User struct {
 	Name string
+	// Client is the client's name, which may differ from a Unix user's.
+	Client string
+	// IsGroup is true if many people match the client. Name is then the client's.
+	IsGroup bool
+	// Groups are the groups that the client's matches name.
+	Groups []string
 	config.Grant
 	// File is the path of the credential that [AddUser] has stored; "" for any other credential.
 	File string
@@ -39,16 +45,51 @@ func Users(cfg *config.Configuration) (all []User) {
 	return all
 }
 
-func grantsOf(cfg *config.Configuration, c *config.Client) (all []User) {
+// UsersAndGroups is like [Users], and includes the clients that many people match.
+func UsersAndGroups(cfg *config.Configuration) (all []User) {
+	for i := range cfg.Clients {
+		c := &cfg.Clients[i]
+		severalUnixUsers := isUnixUser(c) && userOf(c) == ""
+		isGroup := c.People != nil || len(groupsOf(c)) > 0 || severalUnixUsers
+		if isGroup && userOf(c) == "" {
+			all = append(all, withGrants(cfg, c, User{Name: c.Name, IsGroup: true})...)
+		} else {
+			all = append(all, grantsOf(cfg, c)...)
+		}
+	}
+	return all
+}
+
+func groupsOf(c *config.Client) (groups []string) {
+	for i := range c.Match {
+		for _, group := range c.Match[i].Groups() {
+			if !slices.Contains(groups, group) {
+				groups = append(groups, group)
+			}
+		}
+	}
+	return groups
+}
+
+func grantsOf(cfg *config.Configuration, c *config.Client) []User {
 	name := userOf(c)
 	if name == "" {
 		return nil
 	}
+	return withGrants(cfg, c, User{Name: name})
+}
+
+// withGrants returns a copy of who for each grant of its client.
+func withGrants(cfg *config.Configuration, c *config.Client, who User) (all []User) {
+	who.Client = c.Name
+	who.Groups = groupsOf(c)
 	if len(c.Grants) == 0 {
-		return []User{{Name: name}}
+		return []User{who}
 	}
 	for _, g := range c.Grants {
-		u := User{Name: name, Grant: g, File: storedFile(cfg, g.Credential)}
+		u := who
+		u.Grant = g
+		u.File = storedFile(cfg, g.Credential)
 		if u.File != "" {
 			u.Stored = kubecred.Load(u.File)
 		}

@@ -13,6 +13,11 @@ var entryKinds = map[string]string{
 	"issuers": "issuer", "clients": "client", "listeners": "listener",
 }
 
+// Effects describes the changes to permissions, access and stored recordings between two configurations.
+func Effects(old, next *config.Configuration) []string {
+	return slices.Concat(Rights(old, next), accessEdits(old, next))
+}
+
 // accessEdits names each changed field that can change access, unless [Rights] says what the change does.
 // Entries with the same change share a line.
 func accessEdits(old, next *config.Configuration) (lines []string) {

@@ -49,7 +49,7 @@ func NewPlan(r Running, next *config.Configuration) Plan {
 	}
 	return Plan{
 		Changes: changedParts(r.Config, next),
-		Effects: slices.Concat(Rights(r.Config, next), accessEdits(r.Config, next)),
+		Effects: Effects(r.Config, next),
 		Waiting: fieldsWith(waits, editsOf(r.Started, next)),
 	}
 }

@@ -24,7 +24,7 @@ func (c *Client) namedIn(a answer.Status) answer.Status {
 // isOfRun reports whether kuberelay run has made up the client, whose name then means nothing to its user.
 func (c *Client) isOfRun() bool {
 	for _, g := range c.Grants {
-		if g.KubeconfigUser {
+		if g.KubeconfigUser || g.Policy.Flags() != "" {
 			return true
 		}
 	}

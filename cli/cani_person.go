@@ -98,11 +98,11 @@ func (f *canIFlags) answerAttempt(
 		a.canIAnswer = denied("client %s has no grant for cluster %s", who.Client, cluster)
 		return a, nil
 	}
-	if err := f.checkUserName(q.cfg, grants[0], &who); err != nil {
-		a.canIAnswer = denied("%v", err)
-		return a, nil
+	if refusal := f.checkUserName(q.cfg, grants[0], &who); refusal != nil {
+		a.canIAnswer = denied("%v", refusal)
+	} else {
+		a.canIAnswer, err = q.answer(grants, who.Person)
 	}
-	a.canIAnswer, err = q.answer(grants, who.Person)
 	return a, err
 }
 

@@ -34,12 +34,22 @@ func comparedPolicies(all []policy.Config) map[string]*comparedPolicy {
 	return byName
 }
 
-// allowsSamplesOf reports whether p may contain other. It is much cheaper than a full comparison, and rules out
-// most pairs, such as the policies of teams with their own namespaces.
-func (p *comparedPolicy) allowsSamplesOf(other *comparedPolicy) bool {
+// contains reports whether p allows all that other does. The samples are much cheaper than the full comparison, and
+// rule out most pairs, such as the policies of teams with their own namespaces.
+func (p *comparedPolicy) contains(other *comparedPolicy) bool {
+	if p == other {
+		return true
+	}
 	p.prepare()
 	other.prepare()
-	return !slices.ContainsFunc(other.samples, func(r *policy.Request) bool { return !p.allows(r) })
+	for i, sample := range other.samples {
+		if !p.allows(sample) {
+			other.samples[i] = other.samples[0]
+			other.samples[0] = sample // the next policy probably lacks it too
+			return false
+		}
+	}
+	return len(other.spec.Beyond(p.spec, 1)) == 0
 }
 
 func (p *comparedPolicy) allows(r *policy.Request) bool {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -43,34 +44,34 @@ type accessLevel struct {
 // accessLevels has the clients with people, which are the ones that can be hidden.
 type accessLevels struct {
 	c        *Configuration
-	policies map[string]*comparedPolicy   // by name; policies with the same rules share a value
-	at       map[string][]*clientsAtLevel // by cluster
-	contains map[[2]*comparedPolicy]bool  // the results of the comparisons that the samples have not decided
+	policies map[string]*comparedPolicy    // by name; policies with the same rules share a value
+	all      []accessLevel                 // the distinct levels of those clients
+	clients  map[levelAt][]int             // indexes in [Configuration.Clients], ascending
+	wider    map[accessLevel][]accessLevel // the results of widerThan
 }
 
-type clientsAtLevel struct {
+type levelAt struct {
 	accessLevel
-	clients []int // indexes in [Configuration.Clients], ascending
+	cluster string
 }
 
 func newAccessLevels(c *Configuration) *accessLevels {
 	l := &accessLevels{
 		c: c, policies: comparedPolicies(c.Policies),
-		at: make(map[string][]*clientsAtLevel), contains: make(map[[2]*comparedPolicy]bool),
+		clients: make(map[levelAt][]int), wider: make(map[accessLevel][]accessLevel),
 	}
+	distinct := make(map[accessLevel]bool)
 	for i := range c.Clients {
 		if c.Clients[i].People == nil {
 			continue
 		}
 		for cluster, level := range l.of(&c.Clients[i]) {
-			n := slices.IndexFunc(l.at[cluster], func(known *clientsAtLevel) bool { return known.accessLevel == level })
-			if n < 0 {
-				n = len(l.at[cluster])
-				l.at[cluster] = append(l.at[cluster], &clientsAtLevel{accessLevel: level})
-			}
-			l.at[cluster][n].clients = append(l.at[cluster][n].clients, i)
+			at := levelAt{level, cluster}
+			l.clients[at] = append(l.clients[at], i)
+			distinct[level] = true
 		}
 	}
+	l.all = slices.Collect(maps.Keys(distinct))
 	return l
 }
 
@@ -101,8 +102,8 @@ func (l *accessLevels) hiddenBy(i int) (wider *Client, clusters []string) {
 	byClient := make(map[int][]string)
 	first := len(l.c.Clients)
 	for cluster, own := range l.of(&group) {
-		for _, other := range l.at[cluster] {
-			j := l.firstHidden(i, &group, own, other)
+		for _, other := range l.widerThan(own) {
+			j := l.firstHidden(i, &group, l.clients[levelAt{other, cluster}])
 			if j >= 0 {
 				byClient[j] = append(byClient[j], cluster)
 				first = min(first, j)
@@ -116,15 +117,11 @@ func (l *accessLevels) hiddenBy(i int) (wider *Client, clusters []string) {
 	return &l.c.Clients[first], byClient[first]
 }
 
-// firstHidden returns the first of others that client i hides, if they are wider than own. Otherwise it returns -1.
-func (l *accessLevels) firstHidden(i int, group *Client, own accessLevel, others *clientsAtLevel) int {
-	candidates := others.clients
+// firstHidden returns the first of the candidates over which client i wins, or -1.
+func (l *accessLevels) firstHidden(i int, group *Client, candidates []int) int {
 	if group.People != nil { // it wins only over later clients
 		later, _ := slices.BinarySearch(candidates, i+1)
 		candidates = candidates[later:]
-	}
-	if len(candidates) == 0 || !l.covers(others.accessLevel, own) || l.covers(own, others.accessLevel) {
-		return -1
 	}
 	for _, j := range candidates {
 		if group.mayWinOver(&l.c.Clients[j], true, l.c.Issuers) {
@@ -134,24 +131,27 @@ func (l *accessLevels) firstHidden(i int, group *Client, own accessLevel, others
 	return -1
 }
 
-// covers reports whether wide allows all that narrow does.
-func (l *accessLevels) covers(wide, narrow accessLevel) bool {
-	if narrow.onRequest && !wide.onRequest {
+// widerThan returns the levels that allow all that own does, and more.
+func (l *accessLevels) widerThan(own accessLevel) []accessLevel {
+	wider, known := l.wider[own]
+	if known {
+		return wider
+	}
+	for _, other := range l.all {
+		if other.covers(own) && !own.covers(other) {
+			wider = append(wider, other)
+		}
+	}
+	l.wider[own] = wider
+	return wider
+}
+
+// covers reports whether a allows all that other does.
+func (a accessLevel) covers(other accessLevel) bool {
+	if other.onRequest && !a.onRequest {
 		return false
 	}
-	if wide.policy == narrow.policy {
-		return true
-	}
-	if !wide.policy.allowsSamplesOf(narrow.policy) {
-		return false
-	}
-	key := [2]*comparedPolicy{wide.policy, narrow.policy}
-	contains, known := l.contains[key]
-	if !known {
-		contains = len(narrow.policy.spec.Beyond(wide.policy.spec, 1)) == 0
-		l.contains[key] = contains
-	}
-	return contains
+	return a.policy.contains(other.policy)
 }
 
 // asGroup returns a copy of the client without the matches that name an individual. Those are a deliberate choice

@@ -35,10 +35,13 @@ func (f *canIFlags) askForPerson(ctx context.Context, s streams, q *canIQuestion
 	}
 	var answers []personAnswer
 	for _, attempt := range simulation.Attempts {
-		a, err := f.answerAttempt(ctx, q, simulation.Directory, attempt, cluster)
-		if err != nil {
+		var a personAnswer
+		if attempt.Refusal != nil {
+			a.canIAnswer = denied("%s", attempt.Refusal.Message)
+		} else if a, err = f.answerIdentity(ctx, q, simulation.Directory, attempt.Identity, cluster); err != nil {
 			return err
 		}
+		a.credentials = []string{attempt.Credential}
 		answers = mergeAnswer(answers, a)
 	}
 	if len(answers) == 0 {
@@ -82,15 +85,10 @@ func acceptedAnywhere(cfg *config.Configuration) identify.Accepted {
 	return identify.NewAccepted(methods)
 }
 
-func (f *canIFlags) answerAttempt(
-	ctx context.Context, q *canIQuestion, clients *identify.Directory, attempt identify.Attempt, cluster string,
+func (f *canIFlags) answerIdentity(
+	ctx context.Context, q *canIQuestion, clients *identify.Directory, identity identify.Identity, cluster string,
 ) (a personAnswer, err error) {
-	a.credentials = []string{attempt.Credential}
-	if attempt.Refusal != nil {
-		a.canIAnswer = denied("%s", attempt.Refusal.Message)
-		return a, nil
-	}
-	who := clients.For(ctx, attempt.Identity, cluster)
+	who := clients.For(ctx, identity, cluster)
 	a.client = who.Name()
 	a.passedOver = slices.DeleteFunc(who.Names(clients), func(name string) bool { return name == a.client })
 	grants := grantsFor(clientNamed(q.cfg, who.Client), cluster)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 	"uuid"
@@ -11,6 +12,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -49,6 +51,17 @@ func withLogin(r *http.Request, fields []zap.Field) []zap.Field {
 	return fields
 }
 
+// senderOf returns the administrator who has sent a request.
+func senderOf(r *http.Request) (who operator.Identity) {
+	if uid, known := r.Context().Value(uidKey{}).(uint32); known {
+		who.UID = &uid
+	}
+	if login, err := strconv.ParseUint(r.Header.Get(loginHeader), 10, 32); err == nil {
+		who.LoginUID = new(uint32(login))
+	}
+	return who
+}
+
 // call holds the request data that an operation needs besides the body.
 type call struct {
 	users  []uint32
@@ -64,7 +77,8 @@ func callOf(ctx context.Context) call {
 
 // withCall returns the context of the operation that a request asks for.
 func (c *Control) withCall(r *http.Request, o Operated) context.Context {
-	return context.WithValue(r.Context(), callKey{}, call{usersOf(r), func() error {
+	ctx := operator.NewContext(r.Context(), senderOf(r))
+	return context.WithValue(ctx, callKey{}, call{usersOf(r), func() error {
 		if c.options.Intended == nil {
 			return nil
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"go.uber.org/zap"
@@ -202,11 +201,12 @@ const loginHeader = "Kuberelay-Login-Uid"
 
 // usersOf returns [RevokeOrder].Users.
 func usersOf(r *http.Request) (users []uint32) {
-	if uid, known := r.Context().Value(uidKey{}).(uint32); known {
-		users = append(users, uid)
+	who := senderOf(r)
+	if who.UID != nil {
+		users = append(users, *who.UID)
 	}
-	if login, err := strconv.ParseUint(r.Header.Get(loginHeader), 10, 32); err == nil {
-		users = append(users, uint32(login))
+	if who.LoginUID != nil {
+		users = append(users, *who.LoginUID)
 	}
 	return slices.Compact(users)
 }

@@ -22,6 +22,11 @@ type file struct {
 	seen int64       // the size when the file was last seen at its path
 }
 
+// continues reports whether f is the same file as old, and has not been truncated.
+func (f *file) continues(old *file) bool {
+	return f.info != nil && old.info != nil && os.SameFile(f.info, old.info) && f.seen >= old.seen
+}
+
 // maxCarried is how many bytes of events may be copied from a deleted file to the new one.
 const maxCarried = 64 << 20
 

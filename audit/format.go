@@ -55,6 +55,10 @@ type Event struct {
 	// resource, and for requests that were refused before that was known.
 	Object *ObjectRef
 
+	// RequestObject is a JSON object without newlines, or nil. It makes the level Request. It is neither checked nor
+	// cut, so it must not come from a client.
+	RequestObject []byte
+
 	// Code is the status code of the response; 0 omits it, for events before
 	// the response.
 	Code int32

@@ -41,7 +41,11 @@ type line struct {
 // file needs if the previous line was torn. It reports whether X-Forwarded-For was cut.
 func (l *line) encode(e *Event) bool {
 	l.b = append(l.b[:0], '\n')
-	l.raw(`{"kind":"Event","apiVersion":"audit.k8s.io/v1","level":"` + LevelMetadata + `","auditID":`)
+	if e.RequestObject == nil {
+		l.raw(`{"kind":"Event","apiVersion":"audit.k8s.io/v1","level":"` + LevelMetadata + `","auditID":`)
+	} else {
+		l.raw(`{"kind":"Event","apiVersion":"audit.k8s.io/v1","level":"Request","auditID":`)
+	}
 	l.text(e.AuditID, maxWord)
 	l.raw(`,"stage":`)
 	l.text(string(e.Stage), maxWord)
@@ -73,6 +77,10 @@ func (l *line) encode(e *Event) bool {
 	l.time(e.Timestamp)
 	forwarded, wasCut := forwardedFor(e.ForwardedFor)
 	l.annotations(forwarded, e.Annotations)
+	if e.RequestObject != nil {
+		l.raw(`,"requestObject":`)
+		l.b = append(l.b, e.RequestObject...)
+	}
 	l.raw("}\n")
 	return wasCut
 }

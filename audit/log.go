@@ -57,6 +57,7 @@ type Log struct {
 	options Options
 	buffers sync.Pool               // of *queued
 	failure atomic.Pointer[failure] // why the last write failed; nil if it did not
+	files   atomic.Uint64           // see [Log.FileNumber]
 
 	// reopening is held while a file is opened, so that the latest one stays in
 	// use.

@@ -57,6 +57,9 @@ func (l *Log) needsReopen() bool {
 	if err != nil || !os.SameFile(current, l.file.info) {
 		return true
 	}
+	if current.Size() < l.file.seen { // as after logrotate's copytruncate
+		l.files.Add(1)
+	}
 	l.file.seen = current.Size()
 	return current.Mode() != l.file.info.Mode() || !fileperm.SameOwner(current, l.file.info)
 }
@@ -95,6 +98,9 @@ func (l *Log) Reopen() error {
 		l.file = &file{w: missing{err}}
 		return fmt.Errorf("audit log %s: %w", l.path, err)
 	}
+	if !next.continues(old) {
+		l.files.Add(1)
+	}
 	l.file = next
 	_ = l.writeCarried() // Keep retries after a failure
 	if closeErr != nil {
@@ -102,6 +108,15 @@ func (l *Log) Reopen() error {
 			l.path, closeErr)
 	}
 	return nil
+}
+
+// FileNumber grows whenever the log continues in a file that lacks its earlier events: after a rotation, a deletion or
+// a truncation. It never blocks.
+func (l *Log) FileNumber() uint64 {
+	if l == nil {
+		return 0
+	}
+	return l.files.Load()
 }
 
 // missing replaces a deleted file that could not be recreated. Every write to it fails.

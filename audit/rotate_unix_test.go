@@ -128,3 +128,34 @@ func TestRoomOnTheDiskIsFoundWithoutARequest(t *testing.T) {
 		t.Errorf("the log has %q, %d events count as lost, Healthy() = %v", got, lost, l.Healthy())
 	}
 }
+
+func TestFileNumberGrowsWithEachFileThatLacksEarlierEvents(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "audit.jsonl")
+	l, err := Open(Config{File: path}, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	keep := func() error {
+		_, err := l.Keep()
+		return err
+	}
+	for _, c := range []struct {
+		name   string
+		change func() error
+		grows  bool
+	}{
+		{"reopened", l.Reopen, false},
+		{"renamed", func() error { return os.Rename(path, path+".1") }, true},
+		{"deleted", func() error { return os.Remove(path) }, true},
+		{"truncated", func() error { return os.Truncate(path, 0) }, true},
+	} {
+		before := l.FileNumber()
+		if err := errors.Join(l.Write(&Event{RequestObject: []byte("{}")}), keep(), c.change(), keep()); err != nil {
+			t.Fatal(err)
+		}
+		if grown := l.FileNumber() > before; grown != c.grows {
+			t.Errorf("%s: the number has grown: %t", c.name, grown)
+		}
+	}
+}

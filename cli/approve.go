@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -103,20 +100,6 @@ COMMAND 3fa9c1d2e0 --context=prod`,
 	}
 	a.addFlags(cmd, func(*pflag.FlagSet) {})
 	return cmd
-}
-
-// loginUID reads the login UID, which sudo does not change, from a Linux loginuid file. It returns nil
-// if there is none.
-func loginUID(path string) *uint32 {
-	text, err := bounded.ReadFile(path)
-	if err != nil {
-		return nil
-	}
-	uid, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32)
-	if err != nil || uid == math.MaxUint32 {
-		return nil
-	}
-	return new(uint32(uid))
 }
 
 func newDeny(s streams) *cobra.Command {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -23,9 +24,6 @@ const (
 
 // defaultControlSocket is the path in the packages' systemd unit.
 const defaultControlSocket = "/run/kuberelay/admin.sock"
-
-// loginUIDFile has the user who logged in, even under sudo.
-const loginUIDFile = "/proc/self/loginuid"
 
 // completionTimeout bounds how long shell completion waits for names.
 const completionTimeout = time.Second
@@ -61,7 +59,7 @@ func (c *control) addFlags(fs *pflag.FlagSet) {
 // client returns a client for the process. The caller closes it.
 func (c *control) client(cmd *cobra.Command) (*admin.Client, error) {
 	if c.config == "" || cmd.Flags().Changed("control-socket") {
-		return admin.NewClient(c.socket), nil
+		return newControlClient(c.socket), nil
 	}
 	return controlClientOf(c.config)
 }
@@ -83,9 +81,14 @@ func controlClientOf(file string) (*admin.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newControlClient(socket), nil
+}
+
+// newControlClient returns a client that names the administrator behind sudo. The caller closes it.
+func newControlClient(socket string) *admin.Client {
 	client := admin.NewClient(socket)
-	client.Login = loginUID(loginUIDFile)
-	return client, nil
+	client.Login = operator.LoginUID()
+	return client
 }
 
 // controlSocketOf reads as little of a configuration file as it can: an operator must be
@@ -134,7 +137,6 @@ func (c *control) do(cmd *cobra.Command, ask func(context.Context, *admin.Client
 		return err
 	}
 	defer client.Close()
-	client.Login = loginUID(loginUIDFile)
 	return withSocketHint(plainError(ask(cmd.Context(), client)))
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
 
@@ -103,7 +102,7 @@ func knownMembers(ctx context.Context, file string) map[string]bool {
 // endRemoval lets a new host take the name of a removed one, and returns a warning for the operator.
 func endRemoval(ctx context.Context, file, name string) string {
 	socket, _ := controlSocketOf(file) // the socket was just used
-	client := admin.NewClient(socket)
+	client := newControlClient(socket)
 	defer client.Close()
 	if _, err := client.RestoreHost(ctx, name); err != nil {
 		return fmt.Sprintf("%s is still removed, so it will serve nobody (%v): run kuberelay hosts remove --undo %[1]s",

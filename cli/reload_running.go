@@ -19,7 +19,7 @@ func reloadIfRunning(ctx context.Context, s streams, file string) error {
 		fmt.Fprintln(s.err, "If kuberelay is running, it reloads the configuration within seconds.")
 		return nil
 	}
-	client := admin.NewClient(socket)
+	client := newControlClient(socket)
 	defer client.Close()
 	switch _, err := client.Reload(ctx, false); {
 	case errors.Is(err, admin.ErrNotRunning):

@@ -132,20 +132,3 @@ func TestWrongRequests(t *testing.T) {
 		}
 	}
 }
-
-func TestLoginUID(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "loginuid")
-	for text, want := range map[string]int64{"1001": 1001, "0": 0, "4294967295": -1, "": -1} {
-		write(t, file, text)
-		got := int64(-1)
-		if uid := loginUID(file); uid != nil {
-			got = int64(*uid)
-		}
-		if got != want {
-			t.Errorf("%q: %d, want %d", text, got, want)
-		}
-	}
-	if loginUID(file+"x") != nil {
-		t.Error("there is no file")
-	}
-}

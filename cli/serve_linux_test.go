@@ -38,12 +38,16 @@ listeners: [{name: local, address: %q, mode: shared, cluster: prod, identify: [b
 		t.Fatal(err)
 	}
 	answer.Body.Close()
-	events.await(t, "\n")
+	events.await(t, "192.0.2.7\"")
+	record, request, _ := strings.Cut(events.String(), "\n")
+	if !json.Valid([]byte(record)) || !strings.Contains(record, `"cause":"start"`) {
+		t.Errorf("the first line is not the record of access: %s", record)
+	}
 	var event struct {
 		SourceIPs   []string
 		Annotations map[string]string
 	}
-	err = json.Unmarshal([]byte(events.String()), &event)
+	err = json.Unmarshal([]byte(request), &event)
 	forwarded := event.Annotations["kuberelay/unverified-forwarded-for"]
 	if err != nil || strings.Join(event.SourceIPs, " ") != "127.0.0.1" || !strings.HasPrefix(forwarded, "[cut]") || !strings.HasSuffix(forwarded, "192.0.2.7") {
 		t.Errorf("%v; want one event from 127.0.0.1 with the last forwarded addresses:\n%s", err, events)

@@ -205,8 +205,9 @@ func TestServeTellsTheServiceManager(t *testing.T) {
 		t.Error(err)
 	}
 	audit, err := os.ReadFile(directory + "/audit.log")
-	if err != nil || strings.Count(string(audit), "\n") != 1 || !strings.Contains(string(audit), `"verb":"reload"`) {
-		t.Errorf("the audit log (%v), want the reload alone, and none of the watchdog's requests:\n%s", err, audit)
+	if err != nil || strings.Count(string(audit), "\n") != 2 ||
+		!strings.Contains(string(audit), `"cause":"start"`) || !strings.Contains(string(audit), `"verb":"reload"`) {
+		t.Errorf("the audit log (%v), want the start and the reload alone, and none of the watchdog's requests:\n%s", err, audit)
 	}
 	want := []string{"READY=1", "STATUS=0/1 API servers ready", "RELOADING=1", "READY=1", "STOPPING=1", "STATUS=Stopping: requests in flight have 10s to end"}
 	if !slices.Equal(got, want) {

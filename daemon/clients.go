@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/signingkey"
+	"github.com/kuberelay/kuberelay/internal/daemon/accessrecord"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
@@ -41,6 +42,7 @@ type clients struct {
 	counts   admission.Counts
 	refusals credcheck.Monitor // tracks which of the grants' credentials the clusters refuse
 	shells   *recording.Recorder
+	recorder *accessrecord.Recorder // nil without a configuration file
 }
 
 func newClients(b *base) *clients {
@@ -51,6 +53,7 @@ func newClients(b *base) *clients {
 	cs.shells = recording.New(b.log.Named("recording"), func(n recording.Notice) {
 		observe.Recordings(cs.access.Load().Audit, n)
 	})
+	cs.recorder = cs.newRecorder()
 	machine, _ := os.Hostname() // without a name, audit events and recordings name no host
 	cs.shells.Host = cmp.Or(b.initial.Gossip.NodeName, machine)
 	b.metrics.Registry().MustRegister(cs.shells)

@@ -149,6 +149,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	fileKeeperGuard.GoLoopIn(d.life.ctx, &d.life.work, func() { d.files.watch(d.life.ctx) })
 	d.host.awaitDecisions(ctx)
 	d.decisions.followLoss()
+	d.reloader.startRecord()
 	for _, l := range g.listeners {
 		l.Serve(d.life.ctx, &d.life.work)
 	}

@@ -47,6 +47,7 @@ func newDecisions(b *base, cs *clients) (*decisions, error) {
 	d.enforcer = enforce.New(enforce.Options{
 		Store: d.store, Access: &cs.access, Registry: &d.registry, Users: cs.users,
 		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add, Replaced: d.replacedCertificates(),
+		Recorder: cs.recorder,
 	})
 	d.grants = grant.New(grant.Options{
 		Store: d.store, Access: &cs.access, Users: cs.users,

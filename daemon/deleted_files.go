@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/accessrecord"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/nextstart"
 	"github.com/kuberelay/kuberelay/internal/decision"
@@ -19,6 +20,7 @@ import (
 // Other programs may delete, replace or rotate them at any time.
 type files struct {
 	*base
+	recorder  *accessrecord.Recorder
 	decisions *decisions
 	relay     *relay.Relay
 	operators *operators
@@ -28,8 +30,8 @@ type files struct {
 	nextStart nextstart.Checker
 }
 
-func newFiles(b *base, d *decisions, r *relay.Relay, o *operators, c *keptContexts) *files {
-	f := &files{base: b, decisions: d, relay: r, operators: o, contexts: c}
+func newFiles(b *base, a *accessrecord.Recorder, d *decisions, r *relay.Relay, o *operators, c *keptContexts) *files {
+	f := &files{base: b, recorder: a, decisions: d, relay: r, operators: o, contexts: c}
 	f.keeper.Log = b.log
 	f.keeper.Event = func(text string) { b.event(admin.EventFile, text) }
 	return f
@@ -73,6 +75,7 @@ func (f *files) inUse(ctx context.Context) (all []filestate.Kept) {
 	if g.audit != nil {
 		all = append(all, filestate.Kept{What: auditFile, Path: g.config.Audit.File, Keep: func() (bool, error) {
 			restored, err := g.audit.Keep()
+			f.recorder.Wake()
 			if err != nil && g.audit.Healthy() != nil {
 				err = filestate.Logged{Err: err}
 			}

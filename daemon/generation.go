@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
@@ -32,7 +33,8 @@ type generation struct {
 	shared      map[string]bool // see [credscope.Shared]
 	listeners   []*frontend.Listener
 	audit       *audit.Log
-	access      admission.Access // as built, without the decisions that the enforcer adds
+	access      admission.Access  // as built, without the decisions that the enforcer adds
+	adoptedBy   operator.Identity // see [reloader.expectRecord]
 
 	fresh   fresh             // the new parts
 	updates []update          // for the listeners that were kept

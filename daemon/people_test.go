@@ -255,7 +255,9 @@ func TestOneCertificateIsRevoked(t *testing.T) {
 		t.Errorf("with the lost one: %d, with another: %d; want 401 and 200", a, b)
 	}
 	// Another authority may have used the same serial number.
-	name := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Verb != "watch" && e.ResponseStatus.Code == 200 }).Annotations["kuberelay/auth-id"]
+	name := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool {
+		return e.Annotations["kuberelay/listener"] != "" && e.Verb != "watch" && e.ResponseStatus.Code == 200
+	}).Annotations["kuberelay/auth-id"]
 	other := name[:len(name)-8] + "00000000"
 	for name, want := range map[string]int{other: 200, name: 401} {
 		r.Revoke(name)

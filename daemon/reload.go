@@ -21,6 +21,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -71,14 +72,31 @@ const reloadTimeout = 25 * time.Second
 // reloadAndAudit implements [Daemon.Reload].
 func (r *reloader) reloadAndAudit(ctx context.Context) (changed []string, err error) {
 	begun := time.Now()
-	changed, err = r.reload(ctx, false)
-	observe.Reload(r.clients.access.Load().Audit, r.options.ConfigFile, begun, changed, err)
+	changed, by, err := r.reloadAndRecord(ctx, false)
+	observe.Reload(r.clients.access.Load().Audit, r.options.ConfigFile, by, begun, changed, err)
 	return changed, err
 }
 
 // reload loads and applies the configuration file. The caller writes the audit event. With force, it
 // accepts gossip keys that cut off peers.
 func (r *reloader) reload(ctx context.Context, force bool) (changed []string, err error) {
+	changed, _, err = r.reloadAndRecord(ctx, force)
+	return changed, err
+}
+
+// reloadAndRecord is reload, and also returns who has caused the changes.
+func (r *reloader) reloadAndRecord(ctx context.Context, force bool) (changed []string, by operator.Identity, err error) {
+	before := r.current.Load()
+	changed, err = r.apply(ctx, force)
+	if after := r.current.Load(); err == nil && after != before {
+		by = after.adoptedBy
+	}
+	r.clients.recorder.Sync() // even a rejected reload may have opened a new log file
+	return changed, by, err
+}
+
+// apply does the work of reload.
+func (r *reloader) apply(ctx context.Context, force bool) (changed []string, err error) {
 	if r.options.Load == nil {
 		return nil, errNoFile
 	}
@@ -175,7 +193,7 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 	r.logSwitches(old, next)
 	renewRelay()
 	next.start(r.life.ctx)
-	r.adopt(next)
+	r.adopt(next, operator.FromContext(ctx))
 	for _, c := range next.changes {
 		c.Apply()
 	}
@@ -187,6 +205,7 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 				zap.String("listener", u.service.Config.Name), zap.Error(err))
 		}
 	}
+	r.recordTrust(next.adoptedBy)
 	for _, l := range next.fresh.listeners {
 		l.Serve(r.life.ctx, &r.life.work)
 	}
@@ -231,8 +250,9 @@ func (r *reloader) logSwitches(old, next *generation) {
 	}
 }
 
-// adopt makes a generation the current one.
-func (r *reloader) adopt(g *generation) {
+// adopt makes a generation the current one. caller is who has asked for that.
+func (r *reloader) adopt(g *generation, caller operator.Identity) {
+	g.adoptedBy = r.expectRecord(g, caller)
 	r.current.Store(g)
 	r.clients.shells.Configure(g.config.Recording)
 	r.enforcer.Adopt(g.config, g.access, g.clusters)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
 // filePoll is how often the configuration file and certificates are checked.
@@ -108,4 +109,5 @@ func (r *reloader) refreshCertificates() {
 		l.RefreshCertificates()
 	}
 	r.host.relay.RefreshCertificates()
+	r.recordTrust(operator.Identity{})
 }

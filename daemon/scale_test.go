@@ -21,7 +21,7 @@ import (
 
 // crowd writes a configuration file with n clients, each with two kinds of
 // evidence and limits of its own.
-func crowd(t *testing.T, n int) (path string) {
+func crowd(t testing.TB, n int) (path string) {
 	t.Helper()
 	dir := t.TempDir()
 	token := filepath.Join(dir, "token")

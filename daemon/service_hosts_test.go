@@ -125,7 +125,8 @@ func TestProbesCostAClientNothing(t *testing.T) {
 		}
 		a.ask(protocol.Path)
 	}
-	if text, err := os.ReadFile(a.config.Audit.File); err != nil || len(text) > 0 {
+	text, err := os.ReadFile(a.config.Audit.File)
+	if err != nil || strings.Count(string(text), "\n") != strings.Count(string(text), `"kind":"AccessRecord"`) {
 		t.Errorf("audit log: %s %v", text, err)
 	}
 	if first, second := a.ask(testdaemon.Pods+"/p"), a.ask(testdaemon.Pods+"/p"); first.Code != http.StatusOK || second.Code != http.StatusTooManyRequests {

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
 // TestAUserWithAnotherUIDIsAnotherClient has a directory service give a user's ID
@@ -67,7 +68,7 @@ func TestAUserWithAnotherUIDIsAnotherClient(t *testing.T) {
 	has(20003)
 	d.clients.users.Refresh(t.Context(), d.clients.access.Load().Directory.UnixUsers())
 	d.decisions.enforcer.RenewUsers()
-	d.reloader.adopt(next)
+	d.reloader.adopt(next, operator.Identity{})
 	if known(20002) || !known(20003) {
 		t.Errorf("after a reload, uid 20002 is known: %t, 20003: %t, want the second alone", known(20002), known(20003))
 	}

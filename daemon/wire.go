@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/daemon/socketgroup"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 )
 
@@ -42,9 +43,9 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	if err != nil {
 		return err
 	}
-	d.reloader.adopt(first)
+	d.reloader.adopt(first, operator.Identity{})
 	enforcer.Peers = d.host.peers // only now, because exchanging decisions needs a generation
-	d.files = newFiles(d.base, d.decisions, d.host.relay, &d.operators, d.contexts)
+	d.files = newFiles(d.base, d.clients.recorder, d.decisions, d.host.relay, &d.operators, d.contexts)
 	d.status = &statusReporter{
 		base: d.base, faults: d.faults, clients: d.clients, decisions: d.decisions, host: d.host,
 		files: d.files, operators: &d.operators, reloads: d.reloader.state.Load, clientsByCluster: d.clientsByCluster,

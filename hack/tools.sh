@@ -31,8 +31,9 @@ provide() {
 	fi
 }
 
-# provide_for_unit_tests installs the programs without which tests in test/recordings are skipped.
-provide_for_unit_tests() { provide zsh busybox:busybox-static rsync; }
+# provide_for_unit_tests installs the programs without which tests in test/recordings are skipped, and those of
+# the recipe in docs/audit.md fail.
+provide_for_unit_tests() { provide zsh busybox:busybox-static rsync jq; }
 
 # provide_prometheus puts prometheus and promtool into PATH. Debian's package starts a service when it is
 # installed, so its programs are only unpacked, below bin.

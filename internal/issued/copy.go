@@ -11,17 +11,22 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Export returns the record in dir for another host's [Import]. Of a client's expired certificates, it has only the
 // newest, which shows that the client's certificates are on record. The result is never nil, and the error is as for [Read].
-func Export(dir string) ([]json.RawMessage, error) {
+// host is this host's name, which the receiver needs for the certificates that were issued here.
+func Export(dir, host string) ([]json.RawMessage, error) {
 	all, err := Read(dir)
 	exported := []json.RawMessage{}
 	for i, c := range all {
 		newest := i == len(all)-1 || all[i+1].Client != c.Client
 		if newest || time.Now().Before(c.ExpiresAt) {
+			if by := c.stored.IssuedBy; by != (operator.Identity{}) && by.Host == "" {
+				c.stored.IssuedBy = by.At(host)
+			}
 			text, _ := json.Marshal(c.stored) // it was parsed
 			exported = append(exported, text)
 		}

@@ -188,7 +188,7 @@ func TestARecordIsCopiedWithoutOldCertificates(t *testing.T) {
 		keep(t, to, "carol", ca.Issue("carol"), ca).Name,
 	}
 	write(t, filepath.Join(from, Directory, "1f.json"), []byte("{"))
-	exported, err := Export(from)
+	exported, err := Export(from, "first")
 	if err == nil || CopyWarning(to) != "" {
 		t.Errorf("a damaged file is not reported, or an own record counts as a copy: %v", err)
 	}

@@ -2,9 +2,9 @@
 // and finds out which of them still work.
 //
 // The record is a directory beside the installation's CA, with one file for each certificate, so
-// commands that run at the same time need no lock. It contains no key. The daemon reads it only to describe a
-// revoked certificate, and after it has lost its state file: deleting a file revokes nothing. Bundles copy the record
-// to the other hosts.
+// commands that run at the same time need no lock. It contains no key. The daemon reads it only for the audit log,
+// to describe a revoked certificate, and after it has lost its state file: deleting a file revokes nothing.
+// Bundles copy the record to the other hosts.
 package issued
 
 import (
@@ -26,6 +26,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -41,6 +42,8 @@ type file struct {
 	Client   string    `json:"client"`
 	IssuedAt time.Time `json:"issuedAt"`
 	Chain    string    `json:"chain"` // in PEM: the certificate, and then its CA
+	// IssuedBy is missing in the files of releases up to v0.15.0.
+	IssuedBy operator.Identity `json:"issuedBy,omitzero"`
 }
 
 // Certificate is a user's certificate that is on record.
@@ -62,9 +65,10 @@ type Certificate struct {
 }
 
 // Keep puts a certificate on record. dir is the directory of the configuration file, and chain is
-// the certificate and its CA in PEM.
+// the certificate and its CA in PEM. The record names the administrator behind this process.
 func Keep(dir, client string, chain []byte) (Certificate, error) {
 	f := file{Version: version, Client: client, IssuedAt: time.Now().UTC().Truncate(time.Millisecond), Chain: string(chain)}
+	f.IssuedBy = operator.Current()
 	c, err := f.certificate()
 	if err != nil {
 		return c, err
@@ -151,6 +155,9 @@ func Find(dir string, name revocable.Name) Certificate {
 	}
 	return c
 }
+
+// IssuedBy returns who has issued the certificate.
+func (c *Certificate) IssuedBy() operator.Identity { return c.stored.IssuedBy }
 
 // Chain returns the certificate and its CA.
 func (c *Certificate) Chain() (leaf, ca *x509.Certificate) { return c.leaf, c.authority }

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
 // A bundle is stored data: every later release must open each version. It is one PEM block, whose
@@ -65,6 +66,8 @@ type bundle struct {
 	Damaged []string `json:"damaged,omitempty"`
 	// Report tells the receiver that the sender reads its output, and explains what it keeps.
 	Report bool `json:"report,omitempty"`
+	// Author is the administrator who has sent the bundle, for the receiver's audit log.
+	Author operator.Identity `json:"author,omitzero"`
 }
 
 type bundlePeer struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
@@ -30,6 +31,7 @@ func emptyBundle(configPath string, text []byte, cfg *config.Configuration) *bun
 // collectBundle collects the files for the host h, whose peers are given. leftOut describes the damaged files.
 func (f hostFiles) collectBundle(a *authority.Authority, h *config.Host, peers []config.HostPeer) (_ *bundle, leftOut []string, _ error) {
 	b := emptyBundle(f.path, f.text, f.cfg)
+	b.Author = operator.Current().At(f.cfg.Host.Node())
 	b.Name = h.Name
 	b.Address = h.Address
 	for _, p := range peers {

@@ -19,7 +19,7 @@ import (
 // addRecord adds the record of the users' certificates.
 func (b *bundle) addRecord() (warnings []string) {
 	var err error
-	if b.Certificates, err = issued.Export(b.ConfigDirectory); err != nil {
+	if b.Certificates, err = issued.Export(b.ConfigDirectory, b.Author.Host); err != nil {
 		return []string{"the other hosts get an incomplete record of certificates: " + message.OneLine(err.Error())}
 	}
 	return nil

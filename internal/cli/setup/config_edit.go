@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -44,6 +45,9 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 // unlock ends the edit.
 func (e *configEdit) unlock() {
 	e.noteReplaced()
+	if !e.siblings.mayBeCopy() { // no daemon loads a copy
+		e.disk.noteAuthor(e.path, e.oldText, operator.Current())
+	}
 	e.release()
 }
 

@@ -33,11 +33,12 @@ func checkAbsent(paths ...string) error {
 
 // disk creates files and directories, and can remove them again. After an error it does nothing.
 type disk struct {
-	owner   *Owner
-	before  snapshot
-	private []string // existing files that only their owner may read once they are replaced
-	created []string
-	err     error
+	owner    *Owner
+	before   snapshot
+	private  []string // existing files that only their owner may read once they are replaced
+	created  []string
+	replaced []replacement // the files that are in place
+	err      error
 }
 
 // directory creates a directory and its parents, unless it exists. If owned is set, it belongs to d.owner.

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
 // After kuberelay init --own-credentials, a cluster has no service account. Its kubeconfig has a copy of
@@ -67,7 +68,11 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 	if d.err != nil {
 		return d.err
 	}
-	return o.Layout.checkLoads(r.Config)
+	if err := o.Layout.checkLoads(r.Config); err != nil {
+		return err
+	}
+	noteCreator(r.Config, operator.Current())
+	return nil
 }
 
 // fromKubeconfig renews the credential of the cluster that the operator's kubeconfig is for, and commits.

@@ -119,6 +119,7 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 			return r, err
 		}
 	}
+	noteCreator(r.Config, b.Author)
 	r.Warnings = slices.Concat(r.Warnings, b.takeRecord(layout.Config),
 		saveRecord(layout.Config, layout.Owner, history.Record{}, b.firstRecord(layout.Config)))
 	return r, nil

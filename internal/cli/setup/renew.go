@@ -138,6 +138,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		return r.Renewed, err
 	}
 	if r.received != nil {
+		r.disk.noteAuthor(e.path, e.oldText, r.received.Author)
 		r.prepareTakeover(r.received)
 	}
 	r.repairLocalKubeconfig(ctx)

@@ -115,6 +115,7 @@ func (d *disk) replaceAfter(files []replacement, step func() error) error {
 		}
 	}
 	d.created = nil
+	d.replaced = append(d.replaced, files...)
 	for _, target := range targets {
 		_ = fileperm.SyncDirectory(filepath.Dir(target)) // an error would make callers undo what the new files need
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -286,7 +287,11 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the systemd service too (docs/install.md#use-an-egress-proxy)",
 			withoutUser(proxy)))
 	}
-	return r, o.Print(manifests)
+	if err := o.Print(manifests); err != nil {
+		return r, err
+	}
+	noteCreator(r.Config, operator.Current())
+	return r, nil
 }
 
 // alreadySetUp returns the error for a second kuberelay init. The shell may already have truncated the

@@ -135,3 +135,6 @@ var classes = map[string]class{
 	"webhook.url":     setting,
 	"webhook.urlFile": setting,
 }
+
+// DecidesAccess reports whether a field of the entries of a list, such as match of clients, can change access.
+func DecidesAccess(list, field string) bool { return classes[list+"[]."+field].access }

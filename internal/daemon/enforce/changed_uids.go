@@ -17,6 +17,6 @@ func (e *Enforcer) RenewUsers() {
 		return // a concurrent reload has applied the change
 	}
 	next.Directory = directory
-	ended := e.publish(&next)
+	ended := e.publish(&next, false, e.caller)
 	e.o.Log.Warn("users that clients are recognised by have changed", zap.Strings("changes", changes), zap.Int("cut", ended))
 }

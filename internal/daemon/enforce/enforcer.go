@@ -19,15 +19,17 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/accessrecord"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// Options are the dependencies of an [Enforcer]. All except Pulse and Replaced are required.
+// Options are the dependencies of an [Enforcer]. All except Pulse, Replaced and Recorder are required.
 type Options struct {
 	Store    *decision.Store
 	Access   *atomic.Pointer[admission.Access] // only the enforcer stores to it
@@ -39,6 +41,8 @@ type Options struct {
 	// Replaced names certificates whose revocations this host may have lost. They are refused until
 	// [Enforcer.ServeReplaced].
 	Replaced map[string]bool
+	// Recorder is told about all access rules that take effect.
+	Recorder *accessrecord.Recorder
 }
 
 // Grants manages access requests. The enforcer calls it while holding the lock on decisions.
@@ -71,6 +75,7 @@ type Enforcer struct {
 	named    sync.Map                 // its keys are the names of all clients since the process started
 	removed  map[string]removedClient // guarded by deciding: see [Enforcer.rememberRemoved]
 	effects  effects
+	caller   operator.Identity // guarded by deciding: who has asked for the decision in progress
 }
 
 // New returns an enforcer. [Enforcer.Adopt] puts the first configuration into force.
@@ -91,6 +96,8 @@ func (e *Enforcer) Decide(ctx context.Context, do func() error) error {
 	defer e.deciding.Unlock()
 	e.Peers.Follow()
 	e.Apply()
+	e.caller = operator.FromContext(ctx)
+	defer func() { e.caller = operator.Identity{} }()
 	return do()
 }
 
@@ -155,15 +162,25 @@ func (e *Enforcer) apply() {
 		return
 	}
 	next.Granted = granted
-	ended := e.publish(&next)
+	ended := e.publish(&next, false, e.deciderOf(revoked))
 	for _, c := range revoked {
 		e.effects.note(c.Target(), decision.Effect{Ended: ended})
 	}
 }
 
+// deciderOf returns who has caused changes of revocations. Of another host's decision, gossip only says the host.
+func (e *Enforcer) deciderOf(changes []decision.Change) operator.Identity {
+	for _, c := range changes {
+		if c.By != "" && c.By != e.Peers.Name() {
+			return operator.Identity{Host: c.By}
+		}
+	}
+	return e.caller
+}
+
 // publish adds the current revocations to the access rules, activates them, and ends the requests that they
-// do not allow. It returns the number of requests ended.
-func (e *Enforcer) publish(a *admission.Access) (ended int) {
+// do not allow. It returns the number of requests ended. adopted and by are for [accessrecord.Recorder.Published].
+func (e *Enforcer) publish(a *admission.Access, adopted bool, by operator.Identity) (ended int) {
 	a.Revoked = e.o.Store.Revocations()
 	state := e.o.Store.Snapshot()
 	a.Records = state.Records()
@@ -171,6 +188,7 @@ func (e *Enforcer) publish(a *admission.Access) (ended int) {
 	a.Renamed = e.renamed(state.Revoked)
 	a.Replaced = e.replaced
 	e.o.Access.Store(a)
+	e.o.Recorder.Published(a, state, adopted, by)
 	now := time.Now()
 	return e.o.Registry.Revoke(func(c *admission.Caller) error { return a.Review(c, now) })
 }

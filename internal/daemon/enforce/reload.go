@@ -6,6 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
@@ -29,7 +30,7 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters
 	for name := range a.Clients {
 		e.named.Store(name, nil)
 	}
-	e.publish(&a)
+	e.publish(&a, true, operator.Identity{})
 	if renamed || recorded {
 		e.Apply()
 	}

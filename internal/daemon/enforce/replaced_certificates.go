@@ -5,7 +5,7 @@ func (e *Enforcer) ServeReplaced() {
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
 	e.replaced = nil
-	e.publish(new(*e.o.Access.Load()))
+	e.publish(new(*e.o.Access.Load()), false, e.caller)
 }
 
 // RefusesReplaced reports whether any certificate in [Options].Replaced is still refused.

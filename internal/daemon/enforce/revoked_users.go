@@ -30,5 +30,5 @@ func (e *Enforcer) recheck() {
 	if e.fillRecords(e.o.Access.Load().Directory) {
 		e.Apply()
 	}
-	e.publish(new(*e.o.Access.Load()))
+	e.publish(new(*e.o.Access.Load()), false, e.caller)
 }

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -91,4 +92,16 @@ func (l *Listener) RevocationsExpire() time.Time {
 		return lists.Expires()
 	}
 	return time.Time{}
+}
+
+// ClientTrust returns the CAs and revocation lists with which client certificates are verified now.
+func (l *Listener) ClientTrust() (authorities []*x509.Certificate, lists []*crl.List) {
+	c := l.service.Load().Certificates
+	if c == nil {
+		return nil, nil
+	}
+	if current := c.revocations(); current != nil {
+		lists = current.All
+	}
+	return c.current.Load().issuers, lists
 }

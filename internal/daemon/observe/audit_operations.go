@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
 // Operation writes an audit event about what an operator did.
@@ -48,23 +49,38 @@ func eventOfOperation(o admin.Operated, stage audit.Stage) *audit.Event {
 	}
 	for _, key := range slices.Sorted(maps.Keys(fields.Fields)) {
 		e.Annotations = append(e.Annotations, audit.Annotation{
-			Key: "kuberelay/operation-" + key, Value: fmt.Sprint(fields.Fields[key]),
+			Key: "kuberelay/operation-" + key, Value: annotationValue(fields.Fields[key]),
 		})
 	}
 	return &e
 }
 
+// annotationValue returns the value of a log field as text, and a list as a JSON array.
+func annotationValue(value any) string {
+	list, isList := value.([]any)
+	if !isList {
+		return fmt.Sprint(value)
+	}
+	items := make([]string, len(list))
+	for i, item := range list {
+		items[i] = fmt.Sprint(item)
+	}
+	return jsonList(items)
+}
+
 // Reload writes an audit event about a reload that a signal or the changed file
-// caused.
-func Reload(log *audit.Log, file string, begun time.Time, changed []string, err error) {
+// caused. by is who has changed the file, as far as that is known.
+func Reload(log *audit.Log, file string, by operator.Identity, begun time.Time, changed []string, err error) {
 	code := http.StatusOK
 	if err != nil {
 		code = http.StatusUnprocessableEntity
 	}
-	Operation(log, admin.Operated{
+	e := eventOfOperation(admin.Operated{
 		ID: uuid.New().String(), Name: "reload", Verb: "reload", Path: file, Begun: begun,
 		Fields: []zap.Field{zap.Strings("changed", changed)}, Code: code, Err: err,
-	})
+	}, audit.StageResponseComplete)
+	nameOperator(e, by)
+	_ = log.Write(e) // Write counts and logs its own error
 }
 
 // AuditLogReplaced writes the last event of an audit log that a reload replaces, so that

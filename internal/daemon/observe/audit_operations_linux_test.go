@@ -79,7 +79,7 @@ func TestReloadsAreOnRecord(t *testing.T) {
 		})
 	}
 	r.Reload(func(cfg *config.Configuration) { cfg.Clients = cfg.Clients[:1] })
-	recorded("reload", "kuberelay/operation-changed", "bob")
+	recorded("reload", "kuberelay/operation-changed", `,"bob, carol, dave, local: may no longer use cluster test"]`)
 	r.Reload(func(cfg *config.Configuration) { cfg.Audit.File = "" })
 	recorded("audit-log", "kuberelay/operation-next", "none")
 }

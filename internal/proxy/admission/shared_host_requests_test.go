@@ -129,8 +129,8 @@ func TestSharedOptionsAsteriskIsCheckedAndAudited(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1)
 	got := r.Ask(t, "OPTIONS * HTTP/1.1\nHost: evil.example\nOrigin: https://evil.example")
-	if got.Code == 200 || len(r.Events("")) == 0 {
-		t.Errorf("answer %d, %d events", got.Code, len(r.Events("")))
+	if got.Code == 200 || len(r.RequestEvents()) == 0 {
+		t.Errorf("answer %d, %d events", got.Code, len(r.RequestEvents()))
 	}
 }
 

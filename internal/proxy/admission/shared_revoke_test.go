@@ -125,7 +125,7 @@ func TestSharedRevocationEndsAnUpload(t *testing.T) {
 	r := testdaemon.StartShared(t, 1)
 	w := r.Connect("proxy")
 	w.Send(testdaemon.Lines("POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 10" + testdaemon.Bearer(testdaemon.AliceToken)))
-	r.Await("the request is known", func() bool { return len(r.Events("")) > 0 })
+	r.Await("the request is known", func() bool { return len(r.RequestEvents()) > 0 })
 	r.Revoke("alice")
 	if got := w.Receive("POST"); got.Code != 401 {
 		t.Errorf("answer %d %s, want 401", got.Code, got.Body)

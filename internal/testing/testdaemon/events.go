@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -45,6 +46,12 @@ func (r *Shared) Events(id string) []Event {
 		}
 	}
 	return all
+}
+
+// RequestEvents are the events of clients' requests so far.
+func (r *Shared) RequestEvents() []Event {
+	r.T.Helper()
+	return slices.DeleteFunc(r.Events(""), func(e Event) bool { return e.Annotations["kuberelay/listener"] == "" })
 }
 
 // AwaitEvent waits for the event of a request at a stage.

@@ -1,0 +1,64 @@
+package operator
+
+import (
+	"encoding/json"
+	"os"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/bounded"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+)
+
+// maxEdits is how many edits of a file are kept.
+const maxEdits = 50
+
+// Edit says that a command has written a configuration file. The daemon cannot learn that from its control socket if
+// it is stopped, or if it notices the file before the command asks for a reload.
+type Edit struct {
+	Identity
+	Time time.Time `json:"time"`
+	// Hash is the SHA-256 of the new content, in hex.
+	Hash string `json:"hash"`
+}
+
+// editsOf returns the path of the list of a file's edits.
+func editsOf(file string) string { return file + ".edits" }
+
+// NoteEdit notes that a command has changed the hash of a file from before to after. The list restarts if the
+// file was changed in another way since the last command, so that it never has a hidden gap.
+func NoteEdit(file, before, after string, who Identity) error {
+	edits := readEdits(file, before)
+	edits = append(edits, Edit{who, time.Now().UTC(), after})
+	text, _ := json.Marshal(edits[max(0, len(edits)-maxEdits):]) // plain data always encodes
+	text = append(text, '\n')
+	if old, err := os.Stat(editsOf(file)); err == nil {
+		return fileperm.Rewrite(editsOf(file), text, old)
+	}
+	return fileperm.Write(editsOf(file), text, 0o644)
+}
+
+// Edits returns the latest edits of a file, oldest first, if the last of them has written the content with the given
+// hash. Otherwise it returns nil.
+func Edits(file, hash string) []Edit {
+	edits := readEdits(file, hash)
+	info, err := os.Stat(file)
+	if edits == nil || err != nil {
+		return nil
+	}
+	// Somebody else may have restored the same content later. The margin is for file systems with coarse times.
+	if info.ModTime().Sub(edits[len(edits)-1].Time) > 2*time.Second {
+		return nil
+	}
+	return edits
+}
+
+func readEdits(file, hash string) (edits []Edit) {
+	text, err := bounded.ReadFile(editsOf(file))
+	if err != nil || json.Unmarshal(text, &edits) != nil {
+		return nil
+	}
+	if len(edits) == 0 || edits[len(edits)-1].Hash != hash {
+		return nil
+	}
+	return edits
+}

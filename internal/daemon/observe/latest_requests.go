@@ -17,15 +17,16 @@ func (r *Requests) recordLatest(rec *proxy.Record, outcome admin.RequestOutcome)
 	switch {
 	case outcome == admin.RequestServed && showsService(rec):
 		r.latest.Served(rec.Cluster, client, rec.Duration)
-	case rec.HostFailed, outcome == admin.RequestClusterFailed && showsOutage(rec):
+	case rec.HostFailed && !rec.Target.ReachesBeyond(), outcome == admin.RequestClusterFailed && showsOutage(rec):
 		r.latest.Failed(rec.Cluster, client, rec.Duration)
 	}
 }
 
-// showsService reports whether a served request would have failed in an outage. /healthz and /version need neither
-// storage nor an authorizer, and a 5xx through a proxy subresource may be the API server's.
+// showsService reports whether a served request would have failed in an outage. /healthz, discovery and the start of a
+// watch need no storage, and kuberelay answers some reviews itself. A 5xx through a proxy subresource may be the API server's.
 func showsService(rec *proxy.Record) bool {
-	return (rec.Target.IsResource || beginsDiscovery(rec)) && rec.Code < http.StatusInternalServerError
+	t := rec.Target
+	return rec.Attempts > 0 && t.IsResource && t.Verb != "watch" && rec.Code < http.StatusInternalServerError
 }
 
 // showsOutage reports whether a failed request has depended on nothing but the API servers. A write also depends on

@@ -48,16 +48,20 @@ func TestWhichRequestsShowWhetherThereIsAnOutage(t *testing.T) {
 		record         proxy.Record
 		served, failed bool
 	}{
-		"a list":                {"GET", pods, proxy.Record{Code: 200}, true, false},
-		"a health endpoint":     {"GET", "/healthz", proxy.Record{Code: 200}, false, false},
-		"a pod's own error":     {"GET", pods + "/p/proxy", proxy.Record{Code: 500}, false, false},
-		"a failed list":         {"GET", pods, proxy.Record{Code: 500, Attempts: 1}, false, true},
-		"failed discovery":      {"GET", "/api", proxy.Record{Code: 500, Attempts: 1}, false, true},
-		"a throttled list":      {"GET", pods, proxy.Record{Code: 429, Attempts: 1}, false, false},
-		"one that was not sent": {"GET", pods, proxy.Record{Code: 503}, false, false},
-		"a failed write":        {"POST", pods, proxy.Record{Code: 500, Attempts: 1}, false, false},
-		"RBAC's refusal":        {"GET", pods, proxy.Record{Code: 403, Attempts: 1}, false, false},
-		"a host's own 403":      {"POST", pods, proxy.Record{Code: 403, HostFailed: true}, false, true},
+		"a list":                 {"GET", pods, proxy.Record{Code: 200, Attempts: 1}, true, false},
+		"discovery":              {"GET", "/api", proxy.Record{Code: 200, Attempts: 1}, false, false},
+		"a watch":                {"GET", "/api/v1/watch/pods", proxy.Record{Code: 200, Attempts: 1}, false, false},
+		"kuberelay's own review": {"POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", proxy.Record{Code: 201}, false, false},
+		"a health endpoint":      {"GET", "/healthz", proxy.Record{Code: 200, Attempts: 1}, false, false},
+		"a pod's own error":      {"GET", pods + "/p/proxy", proxy.Record{Code: 500, Attempts: 1}, false, false},
+		"a pod's redirect":       {"GET", pods + "/p/proxy", proxy.Record{Code: 502, Attempts: 1, HostFailed: true}, false, false},
+		"a failed list":          {"GET", pods, proxy.Record{Code: 500, Attempts: 1}, false, true},
+		"failed discovery":       {"GET", "/api", proxy.Record{Code: 500, Attempts: 1}, false, true},
+		"a throttled list":       {"GET", pods, proxy.Record{Code: 429, Attempts: 1}, false, false},
+		"one that was not sent":  {"GET", pods, proxy.Record{Code: 503}, false, false},
+		"a failed write":         {"POST", pods, proxy.Record{Code: 500, Attempts: 1}, false, false},
+		"RBAC's refusal":         {"GET", pods, proxy.Record{Code: 403, Attempts: 1}, false, false},
+		"a host's own 403":       {"POST", pods, proxy.Record{Code: 403, HostFailed: true}, false, true},
 	} {
 		requests := new(latest.Requests)
 		rec := c.record

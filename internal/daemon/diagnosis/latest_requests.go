@@ -1,9 +1,11 @@
 package diagnosis
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/daemon/latest"
 )
 
@@ -27,16 +29,24 @@ func LatestRequests(c admin.ClusterStatus, age latest.Ages, now time.Time) strin
 	failed := age.ThirdFailure < forFailure
 	onlyOneClient := age.OthersFailed >= forFailure && age.OthersServed < forSuccess
 	switch {
-	case !failed && !served:
+	case !failed && !served, (failed || c.Failing) && mayLackEtcd(c):
 		return ""
 	case !failed, onlyOneClient:
 		return requestsServed
 	case !served, age.Served >= recently && age.Served > age.ThirdFailure:
 		return requestsFailed
-	case c.Failing && age.ThirdFailure < recently: // as without etcd, when caches still serve some reads
+	case c.Failing && age.ThirdFailure < recently: // requests keep failing while others succeed
 		return ""
 	}
 	return requestsServed
+}
+
+// mayLackEtcd reports whether all health checks fail as they do without etcd. A success then outweighs no failure:
+// caches still serve some reads, while the other requests take up to a minute to fail.
+func mayLackEtcd(c admin.ClusterStatus) bool {
+	return lastResortState(c) != "" && slices.ContainsFunc(causesOf(c), func(why cause.Cause) bool {
+		return why == cause.Etcd || why == cause.Hanging || why == cause.HostDegraded
+	})
 }
 
 // maxAges returns the ages below which requests count. A success does not count if the health checks have failed

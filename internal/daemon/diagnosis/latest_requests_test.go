@@ -48,6 +48,32 @@ func TestWhatTheLatestRequestsShow(t *testing.T) {
 	}
 }
 
+func TestCachedReadsDoNotHideTheLossOfEtcd(t *testing.T) {
+	const s, never = time.Second, time.Hour
+	now := time.Now()
+	for name, c := range map[string]struct {
+		failing                    bool
+		thirdFailure, othersServed time.Duration
+		outage                     bool
+	}{
+		"reads time out":                {true, 70 * s, never, true},
+		"few among many cached reads":   {false, 70 * s, never, true},
+		"only writes fail":              {true, never, never, true},
+		"another client has cache hits": {true, s, s, true},
+		"nothing fails":                 {false, never, never, false},
+	} {
+		for _, why := range []cause.Cause{cause.Etcd, cause.Hanging, cause.HostDegraded} {
+			u := admin.UpstreamStatus{State: "DEGRADED", Cause: string(why), Since: now.Add(-never)}
+			cluster := admin.ClusterStatus{Ready: true, Failing: c.failing, Upstreams: []admin.UpstreamStatus{u}}
+			age := latest.Ages{Served: s, ThirdFailure: c.thirdFailure, OthersServed: c.othersServed, OthersFailed: never}
+			cluster.LatestRequests = LatestRequests(cluster, age, now)
+			if got := Outage(cluster, nil, Clients{}); (got != "") != c.outage {
+				t.Errorf("%s, with the cause %s: the outage is %q", name, why, got)
+			}
+		}
+	}
+}
+
 // Commands draw the conclusions again, for the sake of earlier releases.
 func TestCommandsAgreeWithTheLatestRequests(t *testing.T) {
 	degraded := admin.UpstreamStatus{State: "DEGRADED", Cause: string(cause.NotReady)}

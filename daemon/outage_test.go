@@ -107,3 +107,24 @@ func TestOneClientsFailingLoopIsNoOutage(t *testing.T) {
 		})
 	}
 }
+
+func TestOneProgramsFailingLoopIsNoOutageOfASingleListener(t *testing.T) {
+	t.Parallel()
+	testnet.Test(t, func(t *testing.T) {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+		r.Handle("GET "+testdaemon.Pods, serves)
+		r.Handle("GET "+testdaemon.Secrets, failsAlways)
+		r.Do("GET", testdaemon.Pods, "")
+		for _, path := range []string{testdaemon.Secrets, testdaemon.Pods} {
+			for range 40 {
+				time.Sleep(time.Second / 2)
+				r.Do("GET", path, "")
+			}
+			c := r.Daemon.Status().Clusters[0]
+			if !c.Failing || (c.Outage != "") != (path == testdaemon.Pods) {
+				t.Errorf("after requests for %s: failing is %t, and the outage %q", path, c.Failing, c.Outage)
+			}
+			r.Handle("GET "+testdaemon.Pods, failsAlways)
+		}
+	})
+}

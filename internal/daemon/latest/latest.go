@@ -5,6 +5,7 @@
 package latest
 
 import (
+	"hash/maphash"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,20 +29,20 @@ type cluster struct {
 
 // last is the latest request with one result.
 type last struct {
-	client  atomic.Pointer[string]
+	client  atomic.Uint64 // the hash of its name
 	at      atomic.Int64
 	otherAt atomic.Int64 // the latest one of any other client
 }
 
 // Served records a request that has just ended. It counts from its start, because a watch that ends now says
-// nothing about the present. The cluster must be a configured name, and *client must never change.
-func (r *Requests) Served(cluster string, client *string, took time.Duration) {
+// nothing about the present. The cluster must be a configured name.
+func (r *Requests) Served(cluster, client string, took time.Duration) {
 	c := r.of(cluster)
 	c.served.record(client, c.offset(took))
 }
 
 // Failed is like [Requests.Served], for a request that has failed.
-func (r *Requests) Failed(cluster string, client *string, took time.Duration) {
+func (r *Requests) Failed(cluster, client string, took time.Duration) {
 	c := r.of(cluster)
 	at := c.offset(took)
 	c.failed.record(client, at)
@@ -58,9 +59,11 @@ func (r *Requests) of(name string) *cluster {
 
 func (c *cluster) offset(ago time.Duration) int64 { return int64(time.Since(c.epoch) - ago) }
 
-func (l *last) record(client *string, at int64) {
-	previous := l.client.Load()
-	sameClient := previous != nil && *previous == *client
+var seed = maphash.MakeSeed()
+
+func (l *last) record(name string, at int64) {
+	client := maphash.String(seed, name) // storing the name would allocate
+	sameClient := l.client.Load() == client
 	switch newest := l.at.Load(); {
 	case at >= newest && sameClient:
 		l.at.Store(at)
@@ -91,9 +94,7 @@ func (r *Requests) Ages(cluster string) Ages {
 		Served: age(&c.served.at), OthersServed: age(&c.served.at),
 		Failed: age(&c.failed.at), OthersFailed: age(&c.failed.otherAt),
 	}
-	served := c.served.client.Load()
-	failed := c.failed.client.Load()
-	if served != nil && failed != nil && *served == *failed {
+	if c.served.client.Load() == c.failed.client.Load() {
 		a.OthersServed = age(&c.served.otherAt)
 	}
 	for i := range c.failures {

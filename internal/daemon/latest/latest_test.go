@@ -10,7 +10,7 @@ import (
 
 func TestAgesCountFromTheStartOfRequests(t *testing.T) {
 	const s = time.Second
-	ann, annAgain, bob := new("ann"), new("ann"), new("bob")
+	const ann, bob = "ann", "bob"
 	synctest.Test(t, func(t *testing.T) {
 		var r Requests
 		want := Ages{Window, Window, Window, Window, Window}
@@ -27,7 +27,7 @@ func TestAgesCountFromTheStartOfRequests(t *testing.T) {
 		r.Served("prod", ann, 30*s)
 		r.Served("prod", bob, 40*s)
 		r.Failed("prod", ann, 9*s)
-		r.Failed("prod", annAgain, 8*s)
+		r.Failed("prod", ann, 8*s)
 		want.Served, want.OthersServed, want.Failed = 30*s, 40*s, 8*s
 		check("after two failures")
 
@@ -42,9 +42,9 @@ func TestRecordingAllocatesNothing(t *testing.T) {
 	var r Requests
 	cluster, clients := string([]byte("prod")), []string{"ann", "bob"}
 	if n := testing.AllocsPerRun(100, func() {
-		r.Served(cluster, &clients[0], 0)
-		r.Served(cluster, &clients[1], 0)
-		r.Failed(cluster, &clients[0], 0)
+		r.Served(cluster, clients[0], 0)
+		r.Served(cluster, clients[1], 0)
+		r.Failed(cluster, clients[0], 0)
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}

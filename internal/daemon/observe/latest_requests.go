@@ -10,9 +10,9 @@ import (
 
 // recordLatest records a request if it shows whether its cluster has an outage.
 func (r *Requests) recordLatest(rec *proxy.Record, outcome admin.RequestOutcome) {
-	client := &r.listener // a single listener is one client
+	client := rec.Target.Resource // a single listener cannot tell programs apart, but a loop keeps to its resource
 	if rec.Caller != nil {
-		client = &rec.Caller.Client.Name
+		client = rec.Caller.Client.Name
 	}
 	switch {
 	case outcome == admin.RequestServed && showsService(rec):

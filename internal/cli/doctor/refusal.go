@@ -88,7 +88,7 @@ func (s *clusterState) reportClient(ctx context.Context, f *findings) {
 	}
 	text := "you are client " + message.Cut(message.OneLine(report.Client), longestQuote)
 	if _, _, isPerson := revocable.Name(report.Client).Split(); isPerson {
-		text += ", the first that matches you, so no other applies at this cluster"
+		text += " (only one client applies at a cluster)"
 	}
 	f.ok("client", "%s", text)
 }

@@ -46,7 +46,7 @@ func TestARefusalByKuberelayIsQuoted(t *testing.T) {
 }
 
 func TestAHostsReportNamesTheClient(t *testing.T) {
-	for client, want := range map[string]string{"ci": "you are client ci", "dev/ann\x1b": ", the first that matches you"} {
+	for client, want := range map[string]string{"ci": "you are client ci", "dev/ann\x1b": " (only one client applies at a cluster)"} {
 		s := fakeapi.New(t, fakeapi.Options{})
 		s.Handle("GET /readyz", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_ = json.NewEncoder(w).Encode(hosts.Report{Cluster: "prod", Client: client})

@@ -15,7 +15,7 @@ func (c *Client) namedIn(a answer.Status) answer.Status {
 	}
 	name := "client " + c.Name
 	if _, _, isPerson := revocable.Name(c.Name).Split(); isPerson {
-		name += " (the first that matches you, so no other applies)"
+		name += " (only one client applies at a cluster)"
 	}
 	a.Message = name + ": " + a.Message
 	return a

@@ -29,7 +29,7 @@ func TestARefusalNamesOnlyTheCallersClient(t *testing.T) {
 		}
 	})
 	const (
-		named   = `"message":"client first/ann (the first that matches you, so no other applies): `
+		named   = `"message":"client first/ann (only one client applies at a cluster): `
 		head    = " HTTP/1.1\nHost: localhost"
 		binding = `{"apiVersion":"rbac.authorization.k8s.io/v1","kind":"ClusterRoleBinding","roleRef":{"kind":"ClusterRole","name":"a"}}`
 	)

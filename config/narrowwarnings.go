@@ -8,6 +8,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
+// maxComparisons limits the search for hidden groups, which takes quadratic time and delays a start. It is enough for
+// 1,000 groups with a policy each.
+const maxComparisons = 2_000_000
+
 // narrowWarnings warns about each group that takes precedence over a group with more permissions at the same
 // cluster, so that joining it takes permissions away. If neither policy contains the other, no order is better,
 // so there is no warning.
@@ -15,6 +19,9 @@ func (c *Configuration) narrowWarnings() (w []string) {
 	levels := newAccessLevels(c)
 	var more []string
 	for i := range c.Clients {
+		if levels.comparisons > maxComparisons {
+			break
+		}
 		wider, clusters := levels.hiddenBy(i)
 		switch first := &c.Clients[i]; {
 		case wider == nil:
@@ -48,6 +55,8 @@ type accessLevels struct {
 	all      []accessLevel                 // the distinct levels of those clients
 	clients  map[levelAt][]int             // indexes in [Configuration.Clients], ascending
 	wider    map[accessLevel][]accessLevel // the results of widerThan
+
+	comparisons int // of levels and of clients, so far
 }
 
 type levelAt struct {
@@ -103,6 +112,7 @@ func (l *accessLevels) hiddenBy(i int) (wider *Client, clusters []string) {
 	first := len(l.c.Clients)
 	for cluster, own := range l.of(&group) {
 		for _, other := range l.widerThan(own) {
+			l.comparisons++
 			j := l.firstHidden(i, &group, l.clients[levelAt{other, cluster}])
 			if j >= 0 {
 				byClient[j] = append(byClient[j], cluster)
@@ -124,6 +134,7 @@ func (l *accessLevels) firstHidden(i int, group *Client, candidates []int) int {
 		candidates = candidates[later:]
 	}
 	for _, j := range candidates {
+		l.comparisons++
 		if group.mayWinOver(&l.c.Clients[j], true, l.c.Issuers) {
 			return j
 		}
@@ -137,6 +148,7 @@ func (l *accessLevels) widerThan(own accessLevel) []accessLevel {
 	if known {
 		return wider
 	}
+	l.comparisons += len(l.all)
 	for _, other := range l.all {
 		if other.covers(own) && !own.covers(other) {
 			wider = append(wider, other)

@@ -6,6 +6,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func TestANarrowerGroupThatHidesAWiderOne(t *testing.T) {
@@ -63,5 +67,30 @@ clients:
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestTheSearchForHiddenGroupsIsLimited(t *testing.T) {
+	cfg := &Configuration{Policies: []policy.Config{
+		{Name: "read", Rules: []policy.Rule{{Verbs: []string{"get"}, APIGroups: []string{""}, Resources: []string{"pods"}}}},
+		{Name: "all", Rules: []policy.Rule{{Verbs: []string{"*"}, APIGroups: []string{""}, Resources: []string{"pods"}}}},
+	}}
+	add := func(name, policy string, m identify.Match) {
+		cfg.Clients = append(cfg.Clients, Client{
+			Name: name, People: &identify.People{}, Match: []identify.Match{m}, Grants: []Grant{{Cluster: "prod", Policy: policy}},
+		})
+	}
+	// Each narrow group is compared with each of the wider organizations, before the last client.
+	const n = 1500
+	for i := range n {
+		add(fmt.Sprint("g", i), "read", identify.Match{UnixGroup: fmt.Sprint(i)})
+	}
+	for i := range n {
+		add(fmt.Sprint("o", i), "all", identify.Match{Certificate: &identify.CertificateMatch{Organization: fmt.Sprint(i)}})
+	}
+	add("last", "all", identify.Match{UnixGroup: "last"})
+	got := strings.Join(cfg.narrowWarnings(), "\n")
+	if all := fmt.Sprintf("and %d more", n-2*message.MaxListed); !strings.Contains(got, "client g0 hides") || strings.Contains(got, all) {
+		t.Errorf("got %q, want warnings about the first groups only", got)
 	}
 }

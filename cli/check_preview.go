@@ -7,6 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -33,14 +34,14 @@ func comparisonText(subject string, changes []string) string {
 			return "A reload would be rejected, and apply none of the changes:\n  " +
 				strings.TrimPrefix(change, configdiff.AboutRejection)
 		case strings.HasPrefix(change, configdiff.AboutAccess):
-			access += "\n  " + strings.TrimPrefix(change, configdiff.AboutAccess)
+			access += "\n  " + message.OneLine(strings.TrimPrefix(change, configdiff.AboutAccess))
 		case strings.HasPrefix(change, configdiff.AboutWaiting):
 			remarks += "\nThese fields take effect only at the next restart: " +
 				strings.TrimPrefix(change, configdiff.AboutWaiting)
 		case strings.HasPrefix(change, configdiff.AboutRecordings):
 			remarks += "\nAfter a reload, " + change + "."
 		default:
-			permissions += "\n  " + change
+			permissions += "\n  " + message.OneLine(change) // names in rules may have any character
 		}
 	}
 	var lists []string

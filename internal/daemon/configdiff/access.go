@@ -1,8 +1,10 @@
 package configdiff
 
 import (
+	"math"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -13,14 +15,15 @@ var entryKinds = map[string]string{
 	"issuers": "issuer", "clients": "client", "listeners": "listener",
 }
 
-// Effects describes the changes to permissions, access and stored recordings between two configurations.
+// Effects describes the changes to permissions, access and stored recordings between two configurations. Unlike
+// [Plan.Effects], which is logged, it shortens no list of clients or approvers.
 func Effects(old, next *config.Configuration) []string {
-	return slices.Concat(Rights(old, next), accessEdits(old, next))
+	return slices.Concat(rightsNaming(math.MaxInt, old, next), accessEdits(math.MaxInt, old, next))
 }
 
 // accessEdits names each changed field that can change access, unless [Rights] says what the change does.
-// Entries with the same change share a line.
-func accessEdits(old, next *config.Configuration) (lines []string) {
+// Entries with the same change share a line, which names at most the given number of them.
+func accessEdits(most int, old, next *config.Configuration) (lines []string) {
 	type change struct{ section, what string }
 	entries := make(map[change][]string)
 	var order []change
@@ -36,20 +39,23 @@ func accessEdits(old, next *config.Configuration) (lines []string) {
 		entries[c] = append(entries[c], e.entry)
 	}
 	for _, c := range order {
-		lines = append(lines, accessLine(c.section, entries[c], c.what))
+		lines = append(lines, accessLine(most, c.section, entries[c], c.what))
 	}
 	if moved := movedClients(old, next); len(moved) > 0 {
-		lines = append(lines, accessLine("clients", moved, "order in the file"))
+		lines = append(lines, accessLine(most, "clients", moved, "order in the file"))
+	}
+	if yielding := yieldingClients(old, next); len(yielding) > 0 {
+		lines = append(lines, accessLine(most, "clients", yielding, "a group may apply instead"))
 	}
 	return lines
 }
 
-func accessLine(section string, names []string, what string) string {
+func accessLine(most int, section string, names []string, what string) string {
 	kind := section
 	if len(names) == 1 {
 		kind = entryKinds[section]
 	}
-	return AboutAccess + kind + " " + message.List(names) + " (" + what + ")"
+	return AboutAccess + kind + " " + message.ListFirst(most, names) + " (" + what + ")"
 }
 
 // describedByRights returns a function that reports whether [Rights] has a sentence about an edit.
@@ -94,6 +100,61 @@ func movedClients(old, next *config.Configuration) (moved []string) {
 		}
 	}
 	return moved
+}
+
+// yieldingClients returns the clients that no longer apply at a cluster, although their callers may also match a
+// group. Such a caller gets the group's permissions, which may be wider. Only the authentication methods are
+// compared, because a comparison of all matches would take quadratic time.
+func yieldingClients(old, next *config.Configuration) (names []string) {
+	groups := groupsByMethod(next)
+	after := byName(next.Clients, clientName)
+	for i := range old.Clients {
+		c := &old.Clients[i]
+		mayMatchGroup := func(m identify.Match) bool {
+			return slices.ContainsFunc(groups[methodOf(&m)], func(group string) bool { return group != c.Name })
+		}
+		if givesUpCluster(c, after[c.Name]) && slices.ContainsFunc(c.Match, mayMatchGroup) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// givesUpCluster reports whether a client stops applying at a cluster for which it had a grant. after is nil if the
+// client was removed.
+func givesUpCluster(before, after *config.Client) bool {
+	if after == nil {
+		return len(before.Grants) > 0
+	}
+	return after.FallThrough && slices.ContainsFunc(before.Grants, func(had config.Grant) bool {
+		return !slices.ContainsFunc(after.Grants, func(g config.Grant) bool { return g.Cluster == had.Cluster })
+	})
+}
+
+// groupsByMethod returns the names of the clients that have a grant, and that many people match.
+func groupsByMethod(cfg *config.Configuration) map[identify.Method][]string {
+	groups := make(map[identify.Method][]string)
+	for i := range cfg.Clients {
+		c := &cfg.Clients[i]
+		for j := range c.Match {
+			if m := &c.Match[j]; len(c.Grants) > 0 && (c.People != nil || len(m.Groups()) > 0) {
+				groups[methodOf(m)] = append(groups[methodOf(m)], c.Name)
+			}
+		}
+	}
+	return groups
+}
+
+func methodOf(m *identify.Match) identify.Method {
+	switch {
+	case m.TokenSHA256 != "":
+		return identify.Bearer
+	case m.Certificate != nil:
+		return identify.Certificate
+	case m.OIDC != nil:
+		return identify.OIDC
+	}
+	return identify.UID
 }
 
 // commonNames returns the names of those clients that are also among others, in order.

@@ -17,8 +17,14 @@ import (
 // Rights describes whose permissions differ between two configurations. Clients with the same change share a
 // sentence. A client's effective permissions also depend on the cluster's RBAC. The last sentences describe
 // changes to recordings: see [AboutRecordings].
-func Rights(old, next *config.Configuration) (sentences []string) {
+func Rights(old, next *config.Configuration) []string {
+	return rightsNaming(message.MaxListed, old, next)
+}
+
+// rightsNaming is [Rights] with a limit for the clients and approvers that one sentence names.
+func rightsNaming(most int, old, next *config.Configuration) (sentences []string) {
 	of := newComparison(old, next)
+	of.mostNames = most
 	clients := byName(old.Clients, clientName)
 	same := make(map[clientChange][]string) // client names
 	var order []clientChange
@@ -43,7 +49,7 @@ func Rights(old, next *config.Configuration) (sentences []string) {
 	}
 	sentences, less := listenerPermissions(old, next)
 	for _, change := range order {
-		sentence := message.List(same[change]) + ": " + change.text
+		sentence := message.ListFirst(most, same[change]) + ": " + change.text
 		if change.removes {
 			less = append(less, sentence)
 		} else {
@@ -77,6 +83,7 @@ type comparison struct {
 	before, after map[string]*policy.Config
 	known         map[[2]string][]difference // by the names of the policy before and after
 	listings      map[[2]string]clientChange // results of listing, by the same names; "" for a grant that lists nothing
+	mostNames     int                        // how many approvers are named
 }
 
 func newComparison(old, next *config.Configuration) *comparison {
@@ -101,7 +108,7 @@ func (of *comparison) client(before, after *config.Client) (changes []clientChan
 		switch {
 		case b == nil && g.OnRequest != nil:
 			changes = append(changes, changed(fmt.Sprintf("may now request policy %s at cluster %s, %s%s",
-				g.Policy, g.Cluster, termsText(g.OnRequest), recordedText(g))))
+				g.Policy, g.Cluster, of.termsText(g.OnRequest), recordedText(g))))
 		case b == nil:
 			changes = append(changes, changed(fmt.Sprintf("may now use cluster %s (policy %s)%s", g.Cluster, g.Policy, recordedText(g))))
 		default:
@@ -118,8 +125,13 @@ func (of *comparison) client(before, after *config.Client) (changes []clientChan
 			changes = append(changes, removed("use cluster "+g.Cluster))
 		}
 	}
-	hasGrants := len(before.Grants) > 0 && len(after.Grants) > 0
-	if hasGrants && !reflect.DeepEqual(before.AllowImpersonation, after.AllowImpersonation) {
+	switch {
+	case len(after.Grants) == 0:
+	case len(before.Grants) == 0:
+		if len(after.AllowImpersonation.Users) > 0 {
+			changes = append(changes, changed(mayNow+"use --as for other users (allowImpersonation)"))
+		}
+	case !reflect.DeepEqual(before.AllowImpersonation, after.AllowImpersonation):
 		changes = append(changes, changed("may use --as for other users or groups than before"))
 	}
 	switch existed := before.Name != "" && after.Name != ""; {
@@ -151,7 +163,7 @@ func (of *comparison) grant(before, after *config.Grant) (changes []clientChange
 		whom = " when using policy " + after.Policy + " on request"
 		if !reflect.DeepEqual(before.OnRequest, after.OnRequest) {
 			changes = append(changes, changed(fmt.Sprintf("may request policy %s at cluster %s on other terms: %s",
-				after.Policy, after.Cluster, termsText(after.OnRequest))))
+				after.Policy, after.Cluster, of.termsText(after.OnRequest))))
 		}
 	}
 	for _, d := range of.policies(before.Policy, after.Policy) {
@@ -219,12 +231,12 @@ func recordedText(g *config.Grant) string {
 	return ""
 }
 
-func termsText(o *config.OnRequest) string {
+func (of *comparison) termsText(o *config.OnRequest) string {
 	if o.Approvals == 0 {
 		return "for up to " + message.Duration(o.MaxFor) + " without approval"
 	}
 	return fmt.Sprintf("for up to %s, approvals: %d of %s",
-		message.Duration(o.MaxFor), o.Approvals, message.List(slices.Sorted(maps.Keys(o.Approvers))))
+		message.Duration(o.MaxFor), o.Approvals, message.ListFirst(of.mostNames, slices.Sorted(maps.Keys(o.Approvers))))
 }
 
 // difference is what one policy allows and another does not.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // The prefixes of those lines of a [Plan] that are not about a client's permissions. The lines reach kuberelay
@@ -49,7 +50,7 @@ func NewPlan(r Running, next *config.Configuration) Plan {
 	}
 	return Plan{
 		Changes: changedParts(r.Config, next),
-		Effects: Effects(r.Config, next),
+		Effects: slices.Concat(Rights(r.Config, next), accessEdits(message.MaxListed, r.Config, next)),
 		Waiting: fieldsWith(waits, editsOf(r.Started, next)),
 	}
 }

@@ -46,6 +46,9 @@ func (f *canIFlags) askForPerson(ctx context.Context, s streams, q *canIQuestion
 	}
 	if len(answers) == 0 {
 		answers = []personAnswer{{canIAnswer: denied("no client matches %s in the groups %q", f.person.Name, f.person.Groups)}}
+		if clientNamed(q.cfg, f.person.Name) != nil { // it may have only a static token
+			answers[0].hints = fmt.Sprintf("To ask for the client %s, give its name in place of --as.\n", f.person.Name)
+		}
 	}
 	for _, a := range answers {
 		if err := a.print(s); err != nil {

@@ -56,6 +56,7 @@ func TestCanIForAPerson(t *testing.T) {
 		{"--as=ann --as-group=ops", 0, `yes - .*"all".*\n.*for ann.\nClient ops/ann applies, as a Unix user, or with an ID token of https://login`},
 		{"--as=ann --as-group=ops --as-group=dev", 1, `no - .*"read".*\nClient dev/ann applies.*\n.*do not count: ops/ann\.`},
 		{"--as=ann --as-group=guests", 1, `none of the clients .*\(old\).*\nno - no client matches ann`},
+		{"--as=old", 1, `(?s)To ask for the client old, .*no client matches old`},
 		{"--as=ann --as-uid=1500", 0, `^yes - .*\n.*\nClient old applies`},
 		{"--as=bob --as-group=ops", 2, `(?s)depends on how bob authenticates.*no - .*Client bob applies.*yes - .*Client ops/bob applies`},
 		{"--as=deploy --as-group=ops", 2, `no - the user name "deploy" is reserved`},

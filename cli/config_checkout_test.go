@@ -47,7 +47,16 @@ func TestUsersListAsJSON(t *testing.T) {
 		t.Error(diff)
 	}
 	h.expect(2, "want table or json", "users list -o yaml")
-	groupsFile(t, `- {name: job, match: [{uid: 5}]}`).expect(0, `"users": \[\]`, "users list -o json")
+
+	empty := groupsFile(t, "  []")
+	empty.expect(0, `"users": \[\]`, "users list -o json")
+	empty.expect(0, "There are no users", "users list")
+}
+
+func TestUsersListHasEveryClient(t *testing.T) {
+	h := groupsFile(t, `- {name: cron, match: [{uid: 5}]}`, `- {name: job, match: [{oidc: {issuer: corp, claims: {sub: "7"}}}]}`)
+	h.expect(0, `\ncron \(other\) .*\njob \(other\) `, "users list")
+	h.expect(0, `"name": "cron",\s+"kind": "other"`, "users list -o json")
 }
 
 func TestCheckAgainstAnEarlierFile(t *testing.T) {

@@ -27,7 +27,7 @@ func TestUsersAreAddedListedAndRemoved(t *testing.T) {
 		code           int
 		stdout, stderr string
 	}{
-		{"users list", 0, "", "There are no users"},
+		{"users list", 0, "alice (other) prod read", ""},
 		{"users add root", exitUsage, "", "is not a person"},
 		{"users add ann --replace", exitUsage, "", "need --credential-from"},
 		{"users add ann --auth=password --write-kubeconfig=k", exitUsage, "", "want certificate or token"},

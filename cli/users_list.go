@@ -15,10 +15,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-const usersListLong = `List the users and groups in the order of the file, with a line for each grant.
-A user is a client that is one Unix user, or that has certificates or tokens of
-its own. A group is a client that many people match. A client that matches only
-a uid, or the ID tokens of one person or job, is not listed.
+const usersListLong = `List all clients in the order of the file, with a line for each grant. A user is
+a client that is one Unix user, or that has certificates or tokens of its own. A
+client that many people match is marked "(group)". The rest are marked
+"(other)": they match only a uid, or ID tokens such as those of one job.
 
 The command needs only the configuration file, so it also works in a repository.
 Run it as root on a host to see the user name and expiry of stored credentials.
@@ -35,7 +35,7 @@ func newUsersList(s streams) *cobra.Command {
 		Long:  usersListLong,
 		Example: `COMMAND
 
-# Print the names of the users, without the groups
+# Print the names of the users, without the other clients
 COMMAND -o json | jq -r '.users[] | select(.kind == "user").name'`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -48,7 +48,7 @@ COMMAND -o json | jq -r '.users[] | select(.kind == "user").name'`,
 			if err != nil {
 				return err
 			}
-			return listUsers(s, setup.UsersAndGroups(cfg), output)
+			return listUsers(s, setup.AllGrants(cfg), output)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
@@ -60,33 +60,27 @@ COMMAND -o json | jq -r '.users[] | select(.kind == "user").name'`,
 
 // listedGrant is an item of the JSON output. docs/users.md describes its fields.
 type listedGrant struct {
-	Name           string    `json:"name"`
-	Kind           string    `json:"kind"`
-	Client         string    `json:"client"`
-	Groups         []string  `json:"groups,omitempty"`
-	Cluster        string    `json:"cluster,omitempty"`
-	Policy         string    `json:"policy,omitempty"`
-	OnRequest      bool      `json:"onRequest"`
-	Refused        bool      `json:"refused"`
-	Credential     string    `json:"credential,omitempty"`
-	Impersonation  bool      `json:"impersonation"`
-	Stored         string    `json:"stored,omitempty"`
-	KubernetesUser string    `json:"kubernetesUser,omitempty"`
-	Expires        time.Time `json:"expires,omitzero"`
+	Name           string     `json:"name"`
+	Kind           setup.Kind `json:"kind"`
+	Client         string     `json:"client"`
+	Groups         []string   `json:"groups,omitempty"`
+	Cluster        string     `json:"cluster,omitempty"`
+	Policy         string     `json:"policy,omitempty"`
+	OnRequest      bool       `json:"onRequest"`
+	Refused        bool       `json:"refused"`
+	Credential     string     `json:"credential,omitempty"`
+	Impersonation  bool       `json:"impersonation"`
+	Stored         string     `json:"stored,omitempty"`
+	KubernetesUser string     `json:"kubernetesUser,omitempty"`
+	Expires        time.Time  `json:"expires,omitzero"`
 }
 
-const (
-	kindUser, kindGroup = "user", "group"
-	storedUnreadable    = "unreadable"
-)
+const storedUnreadable = "unreadable"
 
 func listedGrantOf(u *setup.User) listedGrant {
 	g := listedGrant{
-		Name: u.Name, Kind: kindUser, Client: u.Client, Groups: u.Groups, Cluster: u.Cluster, Policy: u.Policy,
+		Name: u.Name, Kind: u.Kind, Client: u.Client, Groups: u.Groups, Cluster: u.Cluster, Policy: u.Policy,
 		OnRequest: u.OnRequest != nil, Refused: u.Refused, Credential: u.Credential,
-	}
-	if u.IsGroup {
-		g.Kind = kindGroup
 	}
 	switch {
 	case u.Refused:
@@ -139,8 +133,8 @@ func writeUsersTable(out io.Writer, grants []listedGrant) error {
 // cells returns the columns before the expiry.
 func (g *listedGrant) cells() []string {
 	name := g.Name
-	if g.Kind == kindGroup {
-		name += " (group)"
+	if g.Kind != setup.KindUser {
+		name += " (" + string(g.Kind) + ")"
 	}
 	policy := g.Policy
 	if g.OnRequest {

@@ -21,13 +21,23 @@ const (
 	AuthToken       Auth = "token"
 )
 
-// User is one grant of a client that stands for one person or program (see [userOf]), or for a group.
+// Kind says whom a client stands for.
+type Kind string
+
+// The kinds of clients.
+const (
+	KindUser  Kind = "user"  // one person or program that the commands for users manage: see [userOf]
+	KindGroup Kind = "group" // many people
+	KindOther Kind = "other" // whoever has a uid or certain ID tokens
+)
+
+// User is one grant of a client.
 type User struct {
 	Name string
 	// Client is the client's name, which may differ from a Unix user's.
 	Client string
-	// IsGroup is true if many people match the client. Name is then the client's.
-	IsGroup bool
+	// Kind is the client's. Unless it is [KindUser], Name is the client's too.
+	Kind Kind
 	// Groups are the groups that the client's matches name.
 	Groups []string
 	config.Grant
@@ -45,17 +55,18 @@ func Users(cfg *config.Configuration) (all []User) {
 	return all
 }
 
-// UsersAndGroups is like [Users], and includes the clients that many people match.
-func UsersAndGroups(cfg *config.Configuration) (all []User) {
+// AllGrants is like [Users], and includes the clients of every other kind.
+func AllGrants(cfg *config.Configuration) (all []User) {
 	for i := range cfg.Clients {
 		c := &cfg.Clients[i]
-		severalUnixUsers := isUnixUser(c) && userOf(c) == ""
-		isGroup := c.People != nil || len(groupsOf(c)) > 0 || severalUnixUsers
-		if isGroup && userOf(c) == "" {
-			all = append(all, withGrants(cfg, c, User{Name: c.Name, IsGroup: true})...)
-		} else {
-			all = append(all, grantsOf(cfg, c)...)
+		who := User{Name: c.Name, Kind: KindOther}
+		switch user := userOf(c); {
+		case user != "":
+			who = User{Name: user, Kind: KindUser}
+		case c.People != nil, len(groupsOf(c)) > 0, isUnixUser(c): // the last has several Unix users
+			who.Kind = KindGroup
 		}
+		all = append(all, withGrants(cfg, c, who)...)
 	}
 	return all
 }
@@ -76,7 +87,7 @@ func grantsOf(cfg *config.Configuration, c *config.Client) []User {
 	if name == "" {
 		return nil
 	}
-	return withGrants(cfg, c, User{Name: name})
+	return withGrants(cfg, c, User{Name: name, Kind: KindUser})
 }
 
 // withGrants returns a copy of who for each grant of its client.

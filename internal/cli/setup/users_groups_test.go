@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-func TestUsersAndGroups(t *testing.T) {
+func TestAllGrantsHasEveryClient(t *testing.T) {
 	cfg := &config.Configuration{Clients: []config.Client{
 		{Name: "dev", Match: []identify.Match{{UnixGroup: "d"}, {Certificate: &identify.CertificateMatch{Organization: "d"}}}},
 		{Name: "first", Match: []identify.Match{{UnixUser: "ann"}}},
@@ -19,10 +19,10 @@ func TestUsersAndGroups(t *testing.T) {
 		{Name: "job", Match: []identify.Match{{UID: new(uint32(5))}}},
 	}}
 	var got []string
-	for _, u := range UsersAndGroups(cfg) {
-		got = append(got, fmt.Sprintf("%s %s %t %v", u.Name, u.Client, u.IsGroup, u.Groups))
+	for _, u := range AllGrants(cfg) {
+		got = append(got, fmt.Sprintf("%s %s %s %v", u.Name, u.Client, u.Kind, u.Groups))
 	}
-	want := []string{"dev dev true [d]", "ann first false []", "pair pair true []", "staff staff true []"}
+	want := []string{"dev dev group [d]", "ann first user []", "pair pair group []", "staff staff group []", "job job other []"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

@@ -180,7 +180,7 @@ func (of *comparison) grant(before, after *config.Grant) (changes []clientChange
 	case before.Refused && !after.Refused:
 		changes = append(changes, changed("is no longer refused at cluster "+after.Cluster+whom))
 	case !reflect.DeepEqual(before.Impersonate, after.Impersonate) || credentialUserChanged:
-		changes = append(changes, changed("is another user, or in other groups, at cluster "+after.Cluster+whom))
+		changes = append(changes, changed("is another user, or in other groups, at cluster "+after.Cluster+whom+newIdentityText(before, after)))
 	}
 	switch {
 	case after.Record && !before.Record:

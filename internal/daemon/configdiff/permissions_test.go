@@ -61,7 +61,7 @@ func TestAReloadSaysWhoseRightsChange(t *testing.T) {
 		"another user": {func(cfg *config.Configuration) {
 			cfg.Clients[0].Grants[0].Impersonate.Groups = []string{"admins"}
 			cfg.Clients[0].AllowImpersonation.Users = []string{"root"}
-		}, []string{"alice: is another user, or in other groups, at cluster prod", "alice: may use --as for other users or groups than before"}},
+		}, []string{`alice: is another user, or in other groups, at cluster prod (now groups ["admins"])`, "alice: may use --as for other users or groups than before"}},
 		"more can be requested": {func(cfg *config.Configuration) { cfg.Clients[0].Grants = append(cfg.Clients[0].Grants, asked(1)) },
 			[]string{"alice: may now request policy ops at cluster prod, for up to 4h, approvals: 1 of eve"}},
 		"the order of grants": {func(cfg *config.Configuration) { slices.Reverse(cfg.Clients[2].Grants) }, nil},
@@ -72,7 +72,14 @@ func TestAReloadSaysWhoseRightsChange(t *testing.T) {
 		"other terms": {func(cfg *config.Configuration) { cfg.Clients[2].Grants[1] = asked(0) },
 			[]string{"dan: may request policy ops at cluster prod on other terms: for up to 4h without approval"}},
 		"another user on request": {func(cfg *config.Configuration) { cfg.Clients[2].Grants[1].Impersonate.User = "root" },
-			[]string{"dan: is another user, or in other groups, at cluster prod when using policy ops on request"}},
+			[]string{`dan: is another user, or in other groups, at cluster prod when using policy ops on request (now user "root")`}},
+		"a person's own groups": {func(cfg *config.Configuration) {
+			cfg.Clients[0].Grants[0].Impersonate.GroupsFrom = &auth.GroupsFrom{Allow: []string{"*"}}
+		}, []string{`alice: is another user, or in other groups, at cluster prod (now groupsFrom ["*"] with the prefix "")`}},
+		"no impersonation": {func(cfg *config.Configuration) {
+			cfg.Clients[0].Grants[0].Impersonate = auth.Impersonation{}
+			cfg.Clients[0].Grants[0].Credential = "admin"
+		}, []string{"alice: is another user, or in other groups, at cluster prod (now the user of credential admin)"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			next := base()

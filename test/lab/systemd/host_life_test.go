@@ -143,7 +143,8 @@ func fullDisk(t *testing.T, h *host) {
 	h.run("systemctl stop kuberelay && mount -t tmpfs -o size=64k,mode=0750,uid=$(id -u kuberelay),gid=$(id -g kuberelay) tmpfs /var/log/kuberelay && systemctl start kuberelay")
 	h.awaitReady()
 	before := h.journalCursor()
-	h.run("dd if=/dev/zero of=/var/log/kuberelay/full bs=1k count=100 2>/dev/null; truncate -s 0 /var/log/kuberelay/audit.jsonl; dd if=/dev/zero of=/var/log/kuberelay/full2 bs=1k count=100 2>/dev/null; true")
+	// Empty lines fill the log's last page. A truncated log would get a record of access, and with it a page with room.
+	h.run("dd if=/dev/zero of=/var/log/kuberelay/full bs=1k count=100 2>/dev/null; yes '' | head -c 102400 >>/var/log/kuberelay/audit.jsonl 2>/dev/null; true")
 	as := "runuser -u alice -- curl -s -o /dev/null -w '%{http_code}' "
 	write := as + `-H 'Content-Type: application/json' -d '{"metadata":{"generateName":"disk-"}}' http://127.0.0.1:8001/api/v1/namespaces/default/configmaps`
 	read := as + "http://127.0.0.1:8001/api/v1/namespaces/default"
@@ -161,7 +162,7 @@ func fullDisk(t *testing.T, h *host) {
 	} else {
 		t.Log(journal)
 	}
-	h.run("rm /var/log/kuberelay/full*")
+	h.run("rm /var/log/kuberelay/full")
 	if w := h.run(write); w != "201" {
 		t.Errorf("with room again, a write is %s, want 201", w)
 	}

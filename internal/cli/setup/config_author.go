@@ -1,8 +1,6 @@
 package setup
 
 import (
-	"bytes"
-
 	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
@@ -10,11 +8,15 @@ import (
 // This file tells the daemon who has written a configuration file. It ignores errors: at worst, the audit log names
 // whoever reloads.
 
-// noteAuthor notes an edit if d has replaced the file's old text. Somebody else's edit in the meantime does not count.
-func (d *disk) noteAuthor(path string, old []byte, who operator.Identity) {
-	for _, f := range d.replaced {
-		if f.path == path && !bytes.Equal(f.content, old) {
-			_ = operator.NoteEdit(path, checksum(old), checksum(f.content), who)
+// noteAuthor notes an edit if the files are about to replace the configuration. Afterwards would be too late for a
+// daemon that notices the new file at once.
+func (d *disk) noteAuthor(files []replacement) {
+	for _, f := range files {
+		if f.path != d.config {
+			continue
+		}
+		if before, after := hashOfFile(f.path), checksum(f.content); before != after {
+			_ = operator.NoteEdit(f.path, before, after, d.author)
 		}
 	}
 }

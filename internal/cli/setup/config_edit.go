@@ -39,15 +39,16 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 	}
 	e.siblings = findSiblings(ctx, path, e.old)
 	e.disk = &disk{owner: secretsOwner(path, e.old), before: newSnapshot(path, e.oldText, replaceableFiles(e.dir, e.old)...)}
+	if !e.siblings.mayBeCopy() { // no daemon loads a copy
+		e.disk.config = path
+		e.disk.author = operator.Current()
+	}
 	return e, nil
 }
 
 // unlock ends the edit.
 func (e *configEdit) unlock() {
 	e.noteReplaced()
-	if !e.siblings.mayBeCopy() { // no daemon loads a copy
-		e.disk.noteAuthor(e.path, e.oldText, operator.Current())
-	}
 	e.release()
 }
 

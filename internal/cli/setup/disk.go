@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
 // fileExists reports whether a path exists, without following a final symlink.
@@ -33,12 +34,13 @@ func checkAbsent(paths ...string) error {
 
 // disk creates files and directories, and can remove them again. After an error it does nothing.
 type disk struct {
-	owner    *Owner
-	before   snapshot
-	private  []string // existing files that only their owner may read once they are replaced
-	created  []string
-	replaced []replacement // the files that are in place
-	err      error
+	owner   *Owner
+	before  snapshot
+	private []string // existing files that only their owner may read once they are replaced
+	created []string
+	config  string            // the configuration file whose edits are noted, if any
+	author  operator.Identity // of those edits
+	err     error
 }
 
 // directory creates a directory and its parents, unless it exists. If owned is set, it belongs to d.owner.

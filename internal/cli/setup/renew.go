@@ -125,6 +125,10 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		return Renewed{}, err
 	}
 	r.Warnings = append(r.Warnings, untried...)
+	if r.received != nil {
+		r.disk.config = e.path
+		r.disk.author = r.received.Author
+	}
 	switch {
 	case o.Admin != nil:
 		err = r.fromKubeconfig(ctx)
@@ -138,7 +142,6 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		return r.Renewed, err
 	}
 	if r.received != nil {
-		r.disk.noteAuthor(e.path, e.oldText, r.received.Author)
 		r.prepareTakeover(r.received)
 	}
 	r.repairLocalKubeconfig(ctx)

@@ -105,6 +105,7 @@ func (d *disk) replaceAfter(files []replacement, step func() error) error {
 	if err := d.before.check(files); err != nil {
 		return err
 	}
+	d.noteAuthor(files)
 	for i, target := range targets {
 		if err := fileperm.Rename(target+stagedSuffix, target); err != nil {
 			if i == 0 {
@@ -115,7 +116,6 @@ func (d *disk) replaceAfter(files []replacement, step func() error) error {
 		}
 	}
 	d.created = nil
-	d.replaced = append(d.replaced, files...)
 	for _, target := range targets {
 		_ = fileperm.SyncDirectory(filepath.Dir(target)) // an error would make callers undo what the new files need
 	}

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/url"
@@ -42,25 +41,27 @@ func (r *reloader) startRecord() {
 	recorder.Sync()
 }
 
-// expectRecord announces a generation that is about to be adopted. It returns who is responsible: the author of a
-// changed file if that is known, and otherwise the caller.
+// expectRecord announces a generation that is about to be adopted. It returns who is responsible: see
+// [operator.Author].
 func (r *reloader) expectRecord(g *generation, caller operator.Identity) (by operator.Identity) {
 	if r.clients.recorder == nil {
 		return caller
 	}
+	var before string
+	if old := r.current.Load(); old != nil {
+		before = old.config.FileHash
+	} else {
+		before = r.clients.recorder.AuditedHash()
+	}
 	c := &accessrecord.Configuration{
-		Config: g.config, Servers: make(map[string]string), Edits: operator.Edits(r.options.ConfigFile, g.config.FileHash),
+		Config: g.config, Servers: make(map[string]string), Edits: operator.Edits(r.options.ConfigFile, before, g.config.FileHash),
 	}
 	for name, cluster := range g.byName {
 		if server, err := url.Parse(cluster.ServerURL()); err == nil {
 			c.Servers[name] = (&url.URL{Scheme: server.Scheme, Host: server.Host, Path: server.Path}).String() // without a password
 		}
 	}
-	by = caller
-	old := r.current.Load()
-	if changed := old == nil || old.config.FileHash != g.config.FileHash; changed && len(c.Edits) > 0 {
-		by = cmp.Or(c.Edits[len(c.Edits)-1].Identity, caller) // a bundle of v0.15.0 names nobody
-	}
+	by = operator.Author(c.Edits, caller)
 	r.clients.recorder.Expect(c, by)
 	return by
 }

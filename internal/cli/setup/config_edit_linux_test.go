@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
 func TestTwoCommandsAtOnceLoseNeitherChange(t *testing.T) {
@@ -54,6 +55,20 @@ func TestCommandsExcludeEachOtherWhileTheCAKeyChanges(t *testing.T) {
 			t.Errorf("a second command runs once the key is %s", change)
 		}
 		first.unlock()
+	}
+}
+
+// The daemon may load the file while the command is still running.
+func TestAReplacedConfigurationHasItsAuthorAtOnce(t *testing.T) {
+	_, file := earlierInstallation(t)
+	e := must(editConfig(t.Context(), file))
+	defer e.unlock()
+	text := []byte(string(e.oldText) + "# edited\n")
+	if err := e.disk.replace([]replacement{{file, text}}); err != nil {
+		t.Fatal(err)
+	}
+	if edits := operator.Edits(file, checksum(e.oldText), checksum(text)); len(edits) != 1 || edits[0].UID == nil {
+		t.Errorf("got %+v", edits)
 	}
 }
 

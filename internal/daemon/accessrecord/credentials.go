@@ -28,8 +28,29 @@ type credentials struct {
 	// known has the names of the credentials that have an event, or wait for one. It is nil before the first record.
 	known   map[string]bool
 	pending []credential
-	unsaved bool             // known differs from [Options.AuditedFile]
+	hash    string           // of the configuration file whose tokens are known
+	unsaved bool             // known or hash differs from [Options.AuditedFile]
 	seen    *filestate.State // the directory of certificates when it was last read
+}
+
+// audited is the content of [Options.AuditedFile].
+type audited struct {
+	Configuration string   `json:"configuration"` // the hash of the file
+	Credentials   []string `json:"credentials"`
+}
+
+func readAudited(path string) (a audited, found bool) {
+	text, err := bounded.ReadFile(path)
+	if err != nil || json.Unmarshal(text, &a) != nil {
+		return audited{}, false
+	}
+	return a, true
+}
+
+// AuditedHash returns the hash of the last configuration file that an earlier process has recorded, or "".
+func (r *Recorder) AuditedHash() string {
+	a, _ := readAudited(r.writer.AuditedFile)
+	return a.Configuration
 }
 
 type credential struct {
@@ -52,6 +73,10 @@ func (w *writer) auditTokens(s state) {
 	first := false
 	if c.known == nil {
 		first = !w.loadAudited()
+	}
+	if hash := s.configuration.Config.FileHash; hash != c.hash {
+		c.hash = hash
+		c.unsaved = true
 	}
 	clients := s.configuration.Config.Clients
 	for i := range clients {
@@ -95,8 +120,8 @@ func (w *writer) auditCredentials(log *audit.Log) {
 		c.pending = c.pending[1:]
 	}
 	if c.unsaved && w.AuditedFile != "" {
-		text, _ := json.Marshal(slices.Sorted(maps.Keys(c.known)))   // strings always encode
-		_ = fileperm.Write(w.AuditedFile, append(text, '\n'), 0o600) // at worst, the next start repeats events
+		text, _ := json.Marshal(audited{c.hash, slices.Sorted(maps.Keys(c.known))}) // strings always encode
+		_ = fileperm.Write(w.AuditedFile, append(text, '\n'), 0o600)                // at worst, the next start repeats events
 	}
 	c.unsaved = false
 }
@@ -104,15 +129,12 @@ func (w *writer) auditCredentials(log *audit.Log) {
 // loadAudited reads the names that earlier processes have audited, and reports whether there is such a list.
 func (w *writer) loadAudited() (found bool) {
 	w.credentials.known = make(map[string]bool)
-	text, err := bounded.ReadFile(w.AuditedFile)
-	var names []string
-	if err != nil || json.Unmarshal(text, &names) != nil {
-		return false
-	}
-	for _, name := range names {
+	a, found := readAudited(w.AuditedFile)
+	w.credentials.hash = a.Configuration
+	for _, name := range a.Credentials {
 		w.credentials.known[name] = true
 	}
-	return true
+	return found
 }
 
 func (c credential) event() *audit.Event {

@@ -21,7 +21,7 @@ type Configuration struct {
 	Config *config.Configuration
 	// Servers has the URL in each cluster's kubeconfig, by the cluster's name.
 	Servers map[string]string
-	// Edits are the commands that have written the file: see [operator.Edits].
+	// Edits have changed the file since the previous configuration: see [operator.Edits].
 	Edits []operator.Edit
 }
 

@@ -53,7 +53,7 @@ type Options struct {
 	Log func() *audit.Log
 	// Directory is that of the configuration file, which has the record of certificates.
 	Directory string
-	// AuditedFile lists the credentials whose issue has been audited, for the next start. It may be empty.
+	// AuditedFile tells the next start which configuration and which credentials have been audited. It may be empty.
 	AuditedFile string
 }
 

@@ -58,7 +58,7 @@ func start(t *testing.T, dir string, tokens ...string) *process {
 
 // adopt reloads with a client for each token, as the login uid 4242.
 func (p *process) adopt(tokens ...string) {
-	cfg := new(config.Configuration)
+	cfg := &config.Configuration{FileHash: fmt.Sprint(tokens)}
 	for _, token := range tokens {
 		cfg.Clients = append(cfg.Clients, config.Client{Name: "of-" + token, Match: []identify.Match{testdaemon.TokenMatch(token)}})
 	}
@@ -154,6 +154,15 @@ func TestEachCredentialIsAuditedOnce(t *testing.T) {
 	slices.Sort(clients)
 	if want := []string{"ann", "ben", "cy", "of-reloaded", "of-restarted"}; !slices.Equal(clients, want) {
 		t.Errorf("got events for %q, want %q", clients, want)
+	}
+}
+
+func TestTheNextStartKnowsTheLastConfiguration(t *testing.T) {
+	p := start(t, t.TempDir(), "kept", "removed")
+	p.adopt("kept")
+	p.stop()
+	if got := p.AuditedHash(); got != "[kept]" {
+		t.Errorf("got %q", got)
 	}
 }
 

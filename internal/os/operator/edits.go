@@ -1,8 +1,11 @@
 package operator
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
@@ -24,10 +27,13 @@ type Edit struct {
 // editsOf returns the path of the list of a file's edits.
 func editsOf(file string) string { return file + ".edits" }
 
-// NoteEdit notes that a command has changed the hash of a file from before to after. The list restarts if the
-// file was changed in another way since the last command, so that it never has a hidden gap.
+// NoteEdit notes that a command changes the hash of a file from before to after. before is "" for a new file. If the
+// file was changed in another way since the last command, the list restarts with an edit by nobody.
 func NoteEdit(file, before, after string, who Identity) error {
 	edits := readEdits(file, before)
+	if edits == nil && before != "" {
+		edits = []Edit{{Time: time.Now().UTC(), Hash: before}}
+	}
 	edits = append(edits, Edit{who, time.Now().UTC(), after})
 	text, _ := json.Marshal(edits[max(0, len(edits)-maxEdits):]) // plain data always encodes
 	text = append(text, '\n')
@@ -37,10 +43,10 @@ func NoteEdit(file, before, after string, who Identity) error {
 	return fileperm.Write(editsOf(file), text, 0o644)
 }
 
-// Edits returns the latest edits of a file, oldest first, if the last of them has written the content with the given
-// hash. Otherwise it returns nil.
-func Edits(file, hash string) []Edit {
-	edits := readEdits(file, hash)
+// Edits returns the edits that have changed the hash of a file from before to after, oldest first. If none has
+// written before, it returns all that are kept. It returns nil unless the last one has written after.
+func Edits(file, before, after string) []Edit {
+	edits := readEdits(file, after)
 	info, err := os.Stat(file)
 	if edits == nil || err != nil {
 		return nil
@@ -49,7 +55,25 @@ func Edits(file, hash string) []Edit {
 	if info.ModTime().Sub(edits[len(edits)-1].Time) > 2*time.Second {
 		return nil
 	}
+	for i, edit := range slices.Backward(edits) {
+		if edit.Hash == before {
+			return edits[i+1:]
+		}
+	}
 	return edits
+}
+
+// Author returns who has made all of the edits, which is nobody if there are several. It returns fallback if no edit
+// names anybody.
+func Author(edits []Edit, fallback Identity) Identity {
+	if len(edits) == 0 {
+		return fallback
+	}
+	first := edits[0].Identity
+	if slices.ContainsFunc(edits, func(e Edit) bool { return !reflect.DeepEqual(e.Identity, first) }) {
+		return Identity{}
+	}
+	return cmp.Or(first, fallback) // a bundle of v0.15.0 names nobody
 }
 
 func readEdits(file, hash string) (edits []Edit) {

@@ -57,7 +57,7 @@ func TestEditsNameOnlyThoseWhoWroteTheContent(t *testing.T) {
 	}
 	want := func(why, hash string, n int) {
 		t.Helper()
-		if got := Edits(file, hash); len(got) != n || n > 0 && got[n-1].Host != hash {
+		if got := Edits(file, "", hash); len(got) != n || n > 0 && got[n-1].Host != hash {
 			t.Errorf("%s: %+v, want %d edits", why, got, n)
 		}
 	}
@@ -67,7 +67,7 @@ func TestEditsNameOnlyThoseWhoWroteTheContent(t *testing.T) {
 	want("two commands", "b", 2)
 	want("an edit by hand", "c", 0)
 	note("c", "0")
-	want("a command after that", "0", 1)
+	want("a command after that", "0", 2)
 	for i := range maxEdits {
 		note(strconv.Itoa(i), strconv.Itoa(i+1))
 	}

@@ -16,7 +16,7 @@ type (
 	list   = []any
 )
 
-// change sets a claim, by a path with a slash if it is nested, or the header's typ.
+// change sets a claim, by a path with a slash if it is nested, or the header's typ or alg.
 type change struct {
 	claim string
 	value any
@@ -40,6 +40,7 @@ func changes(issuer string, now int64) (all []change) {
 		values list
 	}{
 		{"typ", list{"", "jwt", "application/jwt", "at+jwt", "JOSE"}},
+		{"alg", list{"RS512", "PS256"}},
 		{"iss", list{issuer + "/", strings.ToUpper(issuer), list{issuer}}},
 		{"aud", list{"other", list{us}, list{"other", us}, list{nil, us}, list{us, 1}, us + "x"}},
 		{"azp", list{us, "other", list{"other"}}},
@@ -53,7 +54,7 @@ func changes(issuer string, now int64) (all []change) {
 		{"nonce", nil}, {"jti", nil}, {"_claim_names", list{object{"other": "src"}}}, {"_claim_sources", list{object{"src": object{}}}},
 		{"elsewhere", nil},
 	} {
-		if of.claim != "typ" {
+		if of.claim != "typ" && of.claim != "alg" {
 			of.values = slices.Concat(of.values, list{absent{}, nil, "", "x", 7, true, false, list{}, object{}})
 		}
 		for _, value := range of.values {
@@ -68,7 +69,7 @@ func changes(issuer string, now int64) (all []change) {
 func randomToken(random *rand.Rand, issuer *fakeissuer.Issuer, n int) (token, odd string) {
 	now := time.Now().Unix()
 	user := object{"login": "ann", "roles": list{"c"}}
-	typ, claims := "JWT", object{
+	alg, typ, claims := "RS256", "JWT", object{
 		"iss": issuer.URL, "aud": fakeissuer.ClientID, "sub": "7f3a", "iat": now, "exp": now + 600, "org": "example", "ref": "refs/heads/main",
 		"email": "ann@example.org", "email_verified": true, "groups": list{"a", "b"}, "user": user,
 	}
@@ -89,6 +90,8 @@ func randomToken(random *rand.Rand, issuer *fakeissuer.Issuer, n int) (token, od
 		switch _, remove := c.value.(absent); {
 		case name == "typ":
 			typ, _ = c.value.(string)
+		case name == "alg":
+			alg, _ = c.value.(string)
 		case name == "elsewhere": // OpenID Connect Core 1.0 §5.6.2
 			claims["_claim_names"], claims["_claim_sources"] = object{"groups": "src"}, object{"src": object{"JWT": "e30.e30.e30"}}
 			if _, isString := c.value.(string); !isString {
@@ -100,5 +103,5 @@ func randomToken(random *rand.Rand, issuer *fakeissuer.Issuer, n int) (token, od
 			in[name] = c.value
 		}
 	}
-	return issuer.Sign(typ, claims), odd
+	return issuer.SignWith(alg, typ, claims), odd
 }

@@ -284,11 +284,16 @@ func (i *Issuer) IDToken(of map[string]any) string {
 
 // Sign returns a token with exactly these claims, and with typ in its header unless that is "".
 func (i *Issuer) Sign(typ string, claims map[string]any) string {
+	return i.SignWith("RS256", typ, claims)
+}
+
+// SignWith is like [Issuer.Sign], with any algorithm for an RSA key. The key is published for RS256.
+func (i *Issuer) SignWith(algorithm, typ string, claims map[string]any) string {
 	options := &jose.SignerOptions{}
 	if typ != "" {
 		options.WithType(jose.ContentType(typ))
 	}
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: i.Key, KeyID: "rsa"}}, options)
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(algorithm), Key: jose.JSONWebKey{Key: i.Key, KeyID: "rsa"}}, options)
 	if err != nil {
 		i.t.Error(err)
 		return ""

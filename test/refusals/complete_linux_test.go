@@ -23,6 +23,7 @@ var unseen = map[string]string{
 	"Grant in endpoint_grants.go":            "only kuberelay's commands call it",
 	"Path in endpoint_token.go":              "only kuberelay credential calls it",
 	"Method in endpoint_token.go":            "only kuberelay credential calls it",
+	"Timeout in endpoint_hosts.go":           "only kuberelay proxy calls it",
 	"Path in endpoint_hosts.go":              "only kuberelay proxy calls it",
 	"hosts.DeniedCause in endpoint_hosts.go": "only kuberelay proxy calls it",
 	"OtherCredential in optional_tls.go":     "only autostart's proxy has it, and test/lab/systemd/user shows kubectl's output",
@@ -32,7 +33,7 @@ var (
 	// constructor finds the functions of package answer that return a refusal.
 	constructor = regexp.MustCompile(`(?m)^func ([A-Z]\w*)\(.*\) \(?Status\b`)
 	// ownCause finds the refusals that other packages put together themselves.
-	ownCause = regexp.MustCompile(`answer\.Forbidden\(\s*"?([\w.]+)|\bCause(?::|\s=)\s+"(\w+)"|a\.Cause, [\w.]+ = [\w.]+, "(\w+)"`)
+	ownCause = regexp.MustCompile(`answer\.Forbidden\(\s*"?([\w.]+)|\bCause(?::|\s=)\s+(?:"|answer\.Cause)(\w+)|a\.Cause, [\w.]+ = [\w.]+, "(\w+)"`)
 )
 
 // refusalsInSource returns the name of each constructor of package answer, and "CAUSE in FILE" for

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
@@ -77,4 +79,23 @@ func TestEditsNameOnlyThoseWhoWroteTheContent(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("the same content, restored later", last, 0)
+}
+
+func TestOnlyOneWhoMadeAllEditsIsTheirAuthor(t *testing.T) {
+	by := func(uid uint32) Edit { return Edit{UID: &uid} }
+	caller := by(0).Identity
+	for name, tc := range map[string]struct {
+		edits []Edit
+		want  Identity
+	}{
+		"no edit":                {nil, caller},
+		"an edit without a name": {[]Edit{{}}, caller},
+		"one administrator":      {[]Edit{by(1), by(1)}, by(1).Identity},
+		"two administrators":     {[]Edit{by(1), by(2)}, Identity{}},
+		"an edit by hand before": {[]Edit{{}, by(1)}, Identity{}},
+	} {
+		if diff := cmp.Diff(tc.want, Author(tc.edits, caller)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
 }

@@ -25,7 +25,7 @@ func (c *indexed) checkClientApprover(name string, aliases []string, requester *
 			have = append(have, c.Clients[i].Name)
 		}
 		return fmt.Errorf("could never approve: there is no client %q, only %s", shorten(client), message.List(have))
-	case !slices.ContainsFunc(approver.Match, func(m identify.Match) bool { return c.accepts(methodOf(&m)) }):
+	case !slices.ContainsFunc(approver.Match, func(m identify.Match) bool { return c.accepts(m.Method()) }):
 		return fmt.Errorf("could never approve: no listener can authenticate client %s: add its method to the identify of a shared listener",
 			shorten(client))
 	case approver.People == nil && hasPerson:

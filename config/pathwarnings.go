@@ -58,7 +58,7 @@ type callerGrants struct {
 
 func (c *indexed) callerGrantsAt(l *Listener) *callerGrants {
 	canAuthenticate := func(m identify.Match) bool {
-		method := methodOf(&m)
+		method := m.Method()
 		if l.accepts(method) {
 			return true
 		}

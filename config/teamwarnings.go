@@ -101,7 +101,7 @@ func (c *Configuration) peopleByCluster() map[identify.Method]*peopleGrants {
 }
 
 func (c *Client) hasMethod(method identify.Method) bool {
-	return slices.ContainsFunc(c.Match, func(m identify.Match) bool { return methodOf(&m) == method })
+	return slices.ContainsFunc(c.Match, func(m identify.Match) bool { return m.Method() == method })
 }
 
 // hidesAny reports whether client i hides a cluster of any other client. It looks only at the clusters

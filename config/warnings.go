@@ -146,7 +146,7 @@ func (c *indexed) clientWarnings(now time.Time) []string {
 			if !m.Expires.IsZero() && !m.Expires.After(now) {
 				expired = append(expired, client.Name)
 			}
-			method := methodOf(m)
+			method := m.Method()
 			listed := withoutListener[method]
 			if !c.accepts(method) && !slices.Contains(listed, client.Name) && len(listed) <= message.MaxListed {
 				withoutListener[method] = append(withoutListener[method], client.Name)
@@ -174,20 +174,6 @@ func (c *indexed) clientWarnings(now time.Time) []string {
 		}
 	}
 	return w
-}
-
-// methodOf returns the authentication method that a listener must accept for m. For a Unix user that
-// is uid, because even the tokens of kuberelay credential come from a listener that accepts uid.
-func methodOf(m *identify.Match) identify.Method {
-	switch {
-	case m.TokenSHA256 != "":
-		return identify.Bearer
-	case m.Certificate != nil:
-		return identify.Certificate
-	case m.OIDC != nil:
-		return identify.OIDC
-	}
-	return identify.UID
 }
 
 // unused returns warnings about objects that nothing refers to, and about

@@ -120,6 +120,20 @@ func (m *Match) MayOverlap(other *Match, issuers []IssuerConfig) bool {
 	return true
 }
 
+// Method returns the authentication method that a listener must accept for a match. For a Unix user that is [UID]:
+// the tokens of kuberelay credential come from a listener that accepts it, and only their own host accepts them.
+func (m *Match) Method() Method {
+	switch {
+	case m.TokenSHA256 != "":
+		return Bearer
+	case m.Certificate != nil:
+		return Certificate
+	case m.OIDC != nil:
+		return OIDC
+	}
+	return UID
+}
+
 // Groups returns the groups that a match requires: a Unix group, an organization, or the values of list claims.
 func (m *Match) Groups() (groups []string) {
 	switch {

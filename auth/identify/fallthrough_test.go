@@ -140,3 +140,13 @@ func TestGroupsAddUpWithAnyEvidence(t *testing.T) {
 		}
 	}
 }
+
+func TestAMatchNeedsOneMethod(t *testing.T) {
+	for want, m := range map[Method]Match{
+		Bearer: {TokenSHA256: "0"}, Certificate: {Certificate: &CertificateMatch{}}, OIDC: {OIDC: &OIDCMatch{}}, UID: {UnixGroup: "dev"},
+	} {
+		if got := m.Method(); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}

@@ -111,7 +111,7 @@ func yieldingClients(old, next *config.Configuration) (names []string) {
 	for i := range old.Clients {
 		c := &old.Clients[i]
 		mayMatchGroup := func(m identify.Match) bool {
-			return slices.ContainsFunc(groups[methodOf(&m)], func(group string) bool { return group != c.Name })
+			return slices.ContainsFunc(groups[m.Method()], func(group string) bool { return group != c.Name })
 		}
 		if givesUpCluster(c, after[c.Name]) && slices.ContainsFunc(c.Match, mayMatchGroup) {
 			names = append(names, c.Name)
@@ -138,23 +138,11 @@ func groupsByMethod(cfg *config.Configuration) map[identify.Method][]string {
 		c := &cfg.Clients[i]
 		for j := range c.Match {
 			if m := &c.Match[j]; len(c.Grants) > 0 && (c.People != nil || len(m.Groups()) > 0) {
-				groups[methodOf(m)] = append(groups[methodOf(m)], c.Name)
+				groups[m.Method()] = append(groups[m.Method()], c.Name)
 			}
 		}
 	}
 	return groups
-}
-
-func methodOf(m *identify.Match) identify.Method {
-	switch {
-	case m.TokenSHA256 != "":
-		return identify.Bearer
-	case m.Certificate != nil:
-		return identify.Certificate
-	case m.OIDC != nil:
-		return identify.OIDC
-	}
-	return identify.UID
 }
 
 // commonNames returns the names of those clients that are also among others, in order.

@@ -109,7 +109,7 @@ func (h *Host) grantsWith(cluster string, accepted identify.Accepted, onRequest 
 		}
 		for i := range g.client.Match {
 			match := &g.client.Match[i]
-			if !accepted.Has(methodOf(match)) || h.expired(match.Expires) || h.Revoked(g.client.Name) {
+			if !accepted.Has(match.Method()) || h.expired(match.Expires) || h.Revoked(g.client.Name) {
 				continue
 			}
 			err := h.failure(match, g.grant)
@@ -133,18 +133,3 @@ func (h *Host) failure(match *identify.Match, grant *config.Grant) error {
 }
 
 func (h *Host) expired(expires time.Time) bool { return !expires.IsZero() && h.Now.After(expires) }
-
-// methodOf returns the method that a listener must accept for a match. It ignores the bearer tokens that
-// Unix users get from kuberelay credential: only the issuing host accepts them, so they do not work through
-// a load balancer.
-func methodOf(m *identify.Match) identify.Method {
-	switch {
-	case m.OIDC != nil:
-		return identify.OIDC
-	case m.Certificate != nil:
-		return identify.Certificate
-	case m.TokenSHA256 != "":
-		return identify.Bearer
-	}
-	return identify.UID
-}

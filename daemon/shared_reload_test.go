@@ -106,6 +106,7 @@ func TestSharedReloadWithoutAnAuditFileSaysWhatItDid(t *testing.T) {
 	if err := os.Mkdir(r.Path("audit"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+	defer os.Remove(r.Path("audit")) // the daemon may have rescued the start's record, and must write it before it stops
 	r.Reload(func(cfg *config.Configuration) { cfg.Clients = cfg.Clients[1:] })
 	if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)); got.Code != 401 {
 		t.Errorf("the client that was removed: answer %d, want 401", got.Code)

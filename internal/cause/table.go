@@ -36,7 +36,7 @@ const (
 const UnlessServersDisagree = ". Only if some requests with it succeed, " + compareServers
 
 // UntilOthersAreProbed is the remedy for a refused credential while other API servers may still accept it.
-const UntilOthersAreProbed = "kuberelay status shows whether the other API servers accept the credential, and what to do"
+const UntilOthersAreProbed = "kuberelay status shows what to do, once all API servers have been probed with the credential"
 
 // unknown is the row of a cause from a later release.
 var unknown = entry{remedy: "check each affected server: kuberelay keeps probing", viaHosts: askAboutHost}

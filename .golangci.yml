@@ -85,14 +85,14 @@ linters:
           - unparam # A helper's signature is the vocabulary of its tests.
           - bodyclose # Recorders' bodies need no closing; goleak finds the others.
           - errcheck # What a test depends on, it checks.
-      - path: ^internal/proxy/admission/single_gates\.go$
+      - path: ^proxy/accesscontrol/single_gates\.go$
         linters: [gosec]
         text: G710 # The redirect is to a path of this host: target.FuzzPath holds that.
       - path: ^internal/proxy/(forward|resume)/
         linters: [bodyclose] # An attempt's response is closed by attempt.discard or by whoever passes it on.
       - path: ^internal/http/httpclient/call\.go$
         linters: [bodyclose] # Whoever takes the call's result closes its response.
-      - path: ^(auth/header/kindshared|internal/proxy/admission/(endpoint_token|audit_annotations))\.go$
+      - path: ^(auth/header/kindshared|proxy/accesscontrol/(endpoint_token|audit_annotations))\.go$
         linters: [gosec]
         text: G101 # Names of a subprotocol, a path and an annotation, not credentials.
       - path: ^admin/handler\.go$
@@ -104,7 +104,7 @@ linters:
       - path: ^internal/net/rawio/calls_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.
-      - path: ^(cli|internal/recording|internal/cli/sessions|test/bench)/
+      - path: ^(cli|internal/recording|internal/recording/playback|test/bench)/
         linters: [staticcheck]
         text: SA1019.*age\.(ParseRecipients|GenerateX25519Identity) # Existing configurations have X25519 keys.
       - path: ^internal/(relay/settings|http/httpclient/dial_proxy_tls|kube/endpoints/node_certificate)\.go$
@@ -113,7 +113,7 @@ linters:
       - path: ^internal/http/h2server/server\.go$
         linters: [gosec]
         text: G112 # conn.headerTimer bounds the time for the headers.
-      - path: ^internal/issued/record\.go$
+      - path: ^internal/access/issued/record\.go$
         linters: [gosec]
         text: G30[12] # The mode is that of a directory of certificates, which are public.
       - path: ^health/transport\.go$
@@ -122,13 +122,13 @@ linters:
       - path: ^(cli/doctor_table|hack/apidiff/main)\.go$
         linters: [gosec]
         text: G602 # A condition before the index keeps it in range.
-      - path: ^internal/cli/login/cache\.go$
+      - path: ^internal/workstation/login/cache\.go$
         linters: [gosec]
         text: G117|G302 # This file is where tokens are kept; the mode is a directory's.
       - path: ^cli/kuberc\.go$
         linters: [gosec]
         text: G703 # The user names a file of their own.
-      - path: ^internal/cli/setup/renew_token\.go$
+      - path: ^internal/install/setup/renew_token\.go$
         linters: [gosec]
         text: G703 # The operator's kubeconfig names its CA file. gosec reports this only in some runs.
       - path: (^|/)manpages/main\.go$

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 )
 
 // pollInterval is how often the files are checked for changes. One stat a second costs
@@ -69,7 +69,7 @@ type keeperOptions struct {
 	onRefresh func(credential, result string)
 	onExpiry  func(credential string, t time.Time)
 	rules     keeperRules
-	rest      *resting.Gate // see [KubeconfigOptions.Rest]; may be nil
+	rest      *idle.Gate    // see [KubeconfigOptions.Rest]; may be nil
 	login     func() string // see [KubeconfigOptions.Login]; nil if rules.trusted is set
 	// connect is called under mu. It publishes the endpoint of l, and returns its generation.
 	// announce is called without a lock, after the lease has also been published.

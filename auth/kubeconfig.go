@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/auth/source"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 )
 
 // KubeconfigOptions are the inputs of [OpenKubeconfig]. Load is required.
@@ -36,7 +36,7 @@ type KubeconfigOptions struct {
 	// Rest signals idle mode, in which no client uses the credential, and may be nil. In idle mode,
 	// [Unattended] callers run no plugin. While the gate is closed, only [Kubeconfig.Refresh] checks the
 	// files.
-	Rest *resting.Gate
+	Rest *idle.Gate
 	// Login returns the command with which a person runs the exec plugin in a terminal. Default:
 	// kubectl version.
 	Login func() string

@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 

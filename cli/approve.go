@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func newRequests(s streams) *cobra.Command {
@@ -79,7 +79,7 @@ COMMAND 3fa9c1d2e0 --context=prod`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.do(cmd, func(ctx context.Context, by decider) error {
-				g, err := by.decide(ctx, admission.Approval{Request: args[0]})
+				g, err := by.decide(ctx, accesscontrol.Approval{Request: args[0]})
 				if err != nil {
 					return err
 				}
@@ -126,7 +126,7 @@ does not return.` + approverHelp,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.do(cmd, func(ctx context.Context, by decider) error {
-				g, err := by.decide(ctx, admission.Approval{Request: args[0], Deny: true, Reason: reason})
+				g, err := by.decide(ctx, accesscontrol.Approval{Request: args[0], Deny: true, Reason: reason})
 				if err != nil {
 					return err
 				}

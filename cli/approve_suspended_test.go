@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // suspendAccess gives bob temporary access that alice has approved, and suspends it with a reload.
@@ -71,7 +71,7 @@ func TestAnApproverSeesAndEndsSuspendedAccess(t *testing.T) {
 	wantOutput(t, "is suspended", "approve", id, kubeconfig, alice)
 
 	var list struct{ Requests, Suspended []struct{ Request string } }
-	reply := r.Do("GET", admission.ApprovalsPath, "", "Authorization", "Bearer "+testdaemon.AliceToken)
+	reply := r.Do("GET", accesscontrol.ApprovalsPath, "", "Authorization", "Bearer "+testdaemon.AliceToken)
 	if err := json.Unmarshal([]byte(reply.Body), &list); err != nil {
 		t.Fatal(err)
 	}

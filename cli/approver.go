@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // approverHelp ends the help of the commands that have an [approver].
@@ -25,7 +25,7 @@ current context.`
 // decider lists access requests, and approves or denies them.
 type decider interface {
 	requests(ctx context.Context) ([]admin.GrantStatus, error)
-	decide(ctx context.Context, a admission.Approval) (admin.GrantStatus, error)
+	decide(ctx context.Context, a accesscontrol.Approval) (admin.GrantStatus, error)
 }
 
 // approver chooses how to reach kuberelay: through the control socket or through a listener.
@@ -77,7 +77,7 @@ func canConnect(ctx context.Context, socket string) bool {
 }
 
 func (a *approver) listener() (byListener, error) {
-	f, err := a.conn.endpointClient(admission.ApprovalsPath)
+	f, err := a.conn.endpointClient(accesscontrol.ApprovalsPath)
 	return byListener{f}, err
 }
 
@@ -88,7 +88,7 @@ func (s bySocket) requests(ctx context.Context) ([]admin.GrantStatus, error) {
 	return allGrants(status), err
 }
 
-func (s bySocket) decide(ctx context.Context, a admission.Approval) (admin.GrantStatus, error) {
+func (s bySocket) decide(ctx context.Context, a accesscontrol.Approval) (admin.GrantStatus, error) {
 	if a.Deny {
 		return s.client.Deny(ctx, a.Request, a.Reason)
 	}
@@ -98,7 +98,7 @@ func (s bySocket) decide(ctx context.Context, a admission.Approval) (admin.Grant
 type byListener struct{ client *endpointClient }
 
 func (l byListener) requests(ctx context.Context) (all []admin.GrantStatus, err error) {
-	var list admission.RequestList
+	var list accesscontrol.RequestList
 	err = l.client.do(ctx, http.MethodGet, nil, &list)
 	for _, r := range slices.Concat(list.Requests, list.Suspended) {
 		all = append(all, admin.GrantStatus(r))
@@ -106,8 +106,8 @@ func (l byListener) requests(ctx context.Context) (all []admin.GrantStatus, err 
 	return all, err
 }
 
-func (l byListener) decide(ctx context.Context, a admission.Approval) (admin.GrantStatus, error) {
-	var state admission.RequestState
+func (l byListener) decide(ctx context.Context, a accesscontrol.Approval) (admin.GrantStatus, error) {
+	var state accesscontrol.RequestState
 	err := l.client.do(ctx, http.MethodPost, a, &state)
 	return admin.GrantStatus(state), err
 }

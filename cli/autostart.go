@@ -13,13 +13,13 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/logging"
+	"github.com/kuberelay/kuberelay/cli/internal/sdnotify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/autostart"
-	"github.com/kuberelay/kuberelay/internal/cli/doctor"
-	"github.com/kuberelay/kuberelay/internal/cli/logging"
-	"github.com/kuberelay/kuberelay/internal/cli/sdnotify"
+	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/workstation/autostart"
 )
 
 const autostartLong = `Run "kuberelay proxy" in the background, so that kubectl always has failover.

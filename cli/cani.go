@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 const canILong = `Check whether a client's policy allows a request, and show the deciding rule.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/issued"
 )
 
 // issuingHost is an installation with an authority.

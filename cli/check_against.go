@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
-	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
+	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 func newClustersRemove(s streams) *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

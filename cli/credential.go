@@ -20,13 +20,13 @@ import (
 	clientauthenticationbeta "k8s.io/client-go/pkg/apis/clientauthentication/v1beta1"
 
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 const (
 	// credentialURL is served by listeners that authenticate by Unix user.
-	credentialURL = "http://kuberelay" + admission.CredentialPath
+	credentialURL = "http://kuberelay" + accesscontrol.CredentialPath
 
 	// credentialTimeout is for a local process, while kubectl waits.
 	credentialTimeout = 10 * time.Second
@@ -149,7 +149,7 @@ func fetchCredential(ctx context.Context, socket string) (credential, error) {
 
 // parseCredential parses a response. Its errors never quote it.
 func parseCredential(socket string, body []byte) (credential, error) {
-	var minted admission.MintedToken
+	var minted accesscontrol.MintedToken
 	err := json.Unmarshal(body, &minted)
 	if err != nil || minted.Token == "" || minted.ExpirationTimestamp.IsZero() ||
 		strings.ContainsFunc(minted.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {

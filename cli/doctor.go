@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kuberelay/kuberelay/cli/internal/logging"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/autostart"
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
-	"github.com/kuberelay/kuberelay/internal/cli/doctor"
-	"github.com/kuberelay/kuberelay/internal/cli/logging"
+	"github.com/kuberelay/kuberelay/internal/doctor"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/workstation/autostart"
 )
 
 const doctorLong = `Diagnose problems with kuberelay and the systems that it depends on. Each check

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/cli/doctor"
+	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

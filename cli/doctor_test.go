@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 
-	"github.com/kuberelay/kuberelay/internal/cli/doctor"
+	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 

@@ -16,13 +16,13 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // nextHostAfter is how long to wait for a host before also trying the next one.
@@ -184,7 +184,7 @@ func (h endpointHost) send(ctx context.Context, method, path string, request, in
 	switch {
 	case len(causes) != 1 || causes[0].Message != status.Message:
 		return errors.New(text)
-	case causes[0].Type == answer.CauseHostRemoved:
+	case causes[0].Type == localreply.CauseHostRemoved:
 		return hostRemovedError{fmt.Errorf("%s: %s", r.URL.Host, text)}
 	}
 	return refusedByListener(text)

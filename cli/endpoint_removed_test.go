@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 func TestAnAccessRequestMovesOnFromARemovedHost(t *testing.T) {
 	t.Parallel()
 	var served atomic.Int32
-	host := func(refusal *answer.Status) endpointHost {
+	host := func(refusal *localreply.Status) endpointHost {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != hosts.Path && refusal != nil {
 				refusal.Write(w, "id")
@@ -31,10 +31,10 @@ func TestAnAccessRequestMovesOnFromARemovedHost(t *testing.T) {
 		return endpointHost{s.Client(), s.URL}
 	}
 	post := func(all ...endpointHost) error {
-		f := &endpointClient{path: admission.GrantsPath, hosts: all}
+		f := &endpointClient{path: accesscontrol.GrantsPath, hosts: all}
 		return f.do(t.Context(), http.MethodPost, struct{}{}, new(struct{}))
 	}
-	removed := new(answer.HostRemoved())
+	removed := new(localreply.HostRemoved())
 	if err := post(host(removed), host(removed), host(nil)); err != nil || served.Load() != 1 {
 		t.Errorf("served %d times: %v", served.Load(), err)
 	}

@@ -14,10 +14,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/cli/portforward"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/workstation/portforward"
 )
 
 const forwardLong = `Forward local ports to pods, like "kubectl port-forward", but keep the ports

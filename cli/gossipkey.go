@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 )
 
 func newGossipKey(s streams) *cobra.Command {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/enroll"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/workstation/enroll"
 )
 
 // addTeamFlags adds the flags for single sign-on.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )

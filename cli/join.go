@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 func newJoin(s streams) *cobra.Command {

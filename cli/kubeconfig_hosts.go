@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 )
 
 // hostsTimeout bounds the request for the list of peers. A kubeconfig also works without that list.

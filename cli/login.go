@@ -13,9 +13,9 @@ import (
 	"golang.org/x/term"
 	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 
-	"github.com/kuberelay/kuberelay/internal/cli/enroll"
-	"github.com/kuberelay/kuberelay/internal/cli/login"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
+	"github.com/kuberelay/kuberelay/internal/workstation/enroll"
+	"github.com/kuberelay/kuberelay/internal/workstation/login"
 )
 
 const loginLong = `Log in with OpenID Connect (OIDC), in your browser or with a device code. The

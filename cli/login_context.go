@@ -7,8 +7,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/autostart"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/workstation/autostart"
 )
 
 // loginArgs returns the arguments with which a context's user runs kuberelay login; nil if it does not.

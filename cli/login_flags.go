@@ -18,14 +18,14 @@ import (
 	"golang.org/x/term"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/autostart"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/cli/login"
-	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
+	"github.com/kuberelay/kuberelay/internal/workstation/autostart"
+	"github.com/kuberelay/kuberelay/internal/workstation/login"
+	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 // automatic is the value of a flag that leaves the choice to kuberelay.

@@ -14,12 +14,12 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/kuberelay/kuberelay/internal/cli/enroll"
-	"github.com/kuberelay/kuberelay/internal/cli/login"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/workstation/enroll"
+	"github.com/kuberelay/kuberelay/internal/workstation/login"
 )
 
 // clusterSuffix matches a URL whose path is /clusters/NAME.

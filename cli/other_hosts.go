@@ -8,10 +8,10 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 // otherHosts is what a command that has changed users or clusters says about the installation's other hosts.

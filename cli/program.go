@@ -10,9 +10,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/cli/internal/logging"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/cli/logging"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 

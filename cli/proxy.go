@@ -14,11 +14,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/cli/autostart"
-	"github.com/kuberelay/kuberelay/internal/cli/userfile"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
+	"github.com/kuberelay/kuberelay/internal/workstation/autostart"
+	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 

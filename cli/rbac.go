@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
-	"github.com/kuberelay/kuberelay/internal/cli/doctor"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/doctor"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 const rbacLong = `Print the minimal RBAC roles and bindings that kuberelay needs on a cluster, for

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/doctor"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/doctor"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 )
 
 // binder determines the subjects of role bindings.

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/kuberelay/kuberelay/internal/cli/history"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 const renewLong = `Renew the certificates and tokens that "kuberelay init" or "kuberelay join"

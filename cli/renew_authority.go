@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

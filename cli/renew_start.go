@@ -12,10 +12,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
-	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
+	"github.com/kuberelay/kuberelay/internal/reload/credscope"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )

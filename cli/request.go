@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 const (
@@ -31,7 +31,7 @@ var impersonationFlags = []string{"as", "as-uid", "as-group", "as-user-extra"}
 
 // requestFlags hold the command line of kuberelay request.
 type requestFlags struct {
-	asked admission.GrantRequest
+	asked accesscontrol.GrantRequest
 	time  time.Duration
 	wait  bool
 	conn  connection
@@ -101,7 +101,7 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 	case f.time > 0:
 		f.asked.For = f.time.String()
 	}
-	client, err := f.conn.endpointClient(admission.GrantsPath)
+	client, err := f.conn.endpointClient(accesscontrol.GrantsPath)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 		}
 		return writeGrants(s.out, list, f.asked.Policy)
 	}
-	var state admission.GrantState
+	var state accesscontrol.GrantState
 	if err := client.do(cmd.Context(), http.MethodPost, f.asked, &state); err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 }
 
 // describeGrant describes the state of an access request.
-func describeGrant(g admission.GrantState) string {
+func describeGrant(g accesscontrol.GrantState) string {
 	what := message.OneLine(g.Policy) + " on cluster " + message.OneLine(g.Cluster)
 	if g.For == "" {
 		return fmt.Sprintf("Granted: %s, until %s.", what, g.Until.Local().Format(time.RFC3339))
@@ -145,7 +145,7 @@ func describeGrant(g admission.GrantState) string {
 }
 
 // writeGrants lists the grants that can be requested, filtered by policy unless that is empty.
-func writeGrants(w io.Writer, list []admission.GrantState, policy string) error {
+func writeGrants(w io.Writer, list []accesscontrol.GrantState, policy string) error {
 	var rows [][]any
 	for _, g := range list {
 		if policy != "" && g.Policy != policy {
@@ -172,14 +172,14 @@ func writeGrants(w io.Writer, list []admission.GrantState, policy string) error 
 	return err
 }
 
-func (f *endpointClient) grants(ctx context.Context) ([]admission.GrantState, error) {
-	var list admission.GrantList
+func (f *endpointClient) grants(ctx context.Context) ([]accesscontrol.GrantState, error) {
+	var list accesscontrol.GrantList
 	err := f.do(ctx, http.MethodGet, nil, &list)
 	return list.Grants, err
 }
 
 // await polls until an access request is no longer pending.
-func (f *endpointClient) await(ctx context.Context, asked admission.GrantState) (admission.GrantState, error) {
+func (f *endpointClient) await(ctx context.Context, asked accesscontrol.GrantState) (accesscontrol.GrantState, error) {
 	tick := time.NewTicker(requestInterval)
 	defer tick.Stop()
 	for {
@@ -192,7 +192,7 @@ func (f *endpointClient) await(ctx context.Context, asked admission.GrantState) 
 		if err != nil {
 			return asked, err
 		}
-		current := admission.GrantState{}
+		current := accesscontrol.GrantState{}
 		for _, g := range list {
 			if g.Cluster == asked.Cluster && g.Policy == asked.Policy {
 				current = g
@@ -208,7 +208,7 @@ func (f *endpointClient) await(ctx context.Context, asked admission.GrantState) 
 }
 
 // requestGoneError says why a pending request has disappeared, as far as the queried host knows.
-func requestGoneError(request string, current admission.GrantState) error {
+func requestGoneError(request string, current accesscontrol.GrantState) error {
 	request = message.OneLine(request)
 	switch {
 	case current.Request != "":

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // requesting is a daemon with bob, whose kubeconfig it returns: he can request everything.
@@ -104,7 +104,7 @@ func TestARequestAndItsApproval(t *testing.T) {
 }
 
 func TestWhyARequestNoLongerWaits(t *testing.T) {
-	for want, state := range map[string]admission.GrantState{
+	for want, state := range map[string]accesscontrol.GrantState{
 		"request a was replaced by request b": {Request: "b"},
 		"request a was refused":               {Denied: "a"},
 		"request a was refused: no":           {Denied: "a", DeniedReason: "no"},

@@ -17,9 +17,9 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/cli/runfiles"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
+	"github.com/kuberelay/kuberelay/internal/workstation/runfiles"
 )
 
 const runLong = `Run a command, or your shell, with failover across the cluster's API servers and

@@ -14,9 +14,9 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/term"
 
-	"github.com/kuberelay/kuberelay/internal/cli/runfiles"
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/workstation/runfiles"
 )
 
 // prepare writes the command's kubeconfig, and returns the command with an environment that leads

@@ -13,14 +13,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/audit"
+	sdnotify "github.com/kuberelay/kuberelay/cli/internal/sdnotify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
-	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
+	"github.com/kuberelay/kuberelay/internal/status/readiness"
 )
 
 const serveLong = `Run the kuberelay daemon with the clusters and listeners in a configuration

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+	"github.com/kuberelay/kuberelay/internal/access/execsession"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -77,7 +77,7 @@ func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRe
 		return &usageError{cmd, errors.New("--directory cannot be combined with --config or --control-socket")}
 	default:
 		var answer admin.SessionAnswer
-		answer, err = shells.In(a.directories...).Answer(ctx, r)
+		answer, err = execsession.In(a.directories...).Answer(ctx, r)
 		body = answer.Body
 	}
 	if err == nil {
@@ -115,7 +115,7 @@ func (a *archive) suggestRecordings(
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
-	var list shells.List
+	var list execsession.List
 	if !isFile(typed) {
 		// After an error, there is nothing to suggest.
 		_ = a.fetch(ctx, cmd, admin.SessionRequest{Action: "list", ID: typed, Limit: defaultLimit}, &list)

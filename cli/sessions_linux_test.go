@@ -19,7 +19,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+	"github.com/kuberelay/kuberelay/internal/access/execsession"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
@@ -90,7 +90,7 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 	b.want(`0 ID [^\n]*\n[^\n]* carol [^\n]*\nThere are earlier sessions`, "sessions", "list", "--limit=1", "--since=1d", "--running")
 	b.want("0 No session", "sessions", "list", "--client=alice/ann")
 	b.want("0 No session", "sessions", "list", "--until=2020-01-01 12:00")
-	var list shells.List
+	var list execsession.List
 	if r := b.want("0 {", "sessions", "list", "--client=alice", "-o", "json"); json.Unmarshal([]byte(r.stdout), &list) != nil ||
 		len(list.Sessions) != 1 || list.Sessions[0].Command[1] != "\x1b[2J\u009b\u202e" {
 		t.Errorf("JSON: %s", r.stdout)
@@ -195,7 +195,7 @@ func TestListTakesWhatItsTablePrints(t *testing.T) {
 		bastion{t: t}.want(want, strings.Fields("sessions list --directory="+storedRecordings+" "+flags)...)
 	}
 	var hints strings.Builder
-	if writeListHints(&hints, admin.SessionRequest{}, shells.List{OnlyRunning: true}); !strings.HasPrefix(hints.String(), "Only running sessions are known") {
+	if writeListHints(&hints, admin.SessionRequest{}, execsession.List{OnlyRunning: true}); !strings.HasPrefix(hints.String(), "Only running sessions are known") {
 		t.Errorf("without a directory: %q", &hints)
 	}
 }

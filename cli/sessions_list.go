@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/access/execsession"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
@@ -70,7 +70,7 @@ COMMAND --person=corp:ann --since=7d`,
 				return &usageError{cmd, err}
 			}
 			r := filter.SessionRequest
-			var list shells.List
+			var list execsession.List
 			if err := a.fetch(cmd.Context(), cmd, r, &list); err != nil {
 				return err
 			}
@@ -137,7 +137,7 @@ func (r *sessionFilter) check() error {
 }
 
 // writeListHints says why exec sessions may be missing from a list.
-func writeListHints(w io.Writer, r admin.SessionRequest, list shells.List) {
+func writeListHints(w io.Writer, r admin.SessionRequest, list execsession.List) {
 	if list.More {
 		fmt.Fprintln(w, "There are earlier sessions: raise --limit, or use --until.")
 	}
@@ -150,7 +150,7 @@ func writeListHints(w io.Writer, r admin.SessionRequest, list shells.List) {
 	}
 }
 
-func writeSessions(s streams, list shells.List, asJSON, withHosts bool) error {
+func writeSessions(s streams, list execsession.List, asJSON, withHosts bool) error {
 	if asJSON {
 		return writeJSON(s.out, list)
 	}

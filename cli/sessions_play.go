@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/cli/sessions"
-	"github.com/kuberelay/kuberelay/internal/daemon/shells"
+	"github.com/kuberelay/kuberelay/internal/access/execsession"
+	"github.com/kuberelay/kuberelay/internal/recording/playback"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -46,17 +46,17 @@ func (r *castReader) addFlags(cmd *cobra.Command) {
 }
 
 // source returns a source with the keys that --identity names.
-func (r *castReader) source(name string) (sessions.Source, error) {
-	identities, err := sessions.ReadIdentities(r.identityFiles)
+func (r *castReader) source(name string) (playback.Source, error) {
+	identities, err := playback.ReadIdentities(r.identityFiles)
 	if err != nil {
 		err = fmt.Errorf("--identity: %w", err)
 	}
-	return sessions.Source{Name: name, Identities: identities}, err
+	return playback.Source{Name: name, Identities: identities}, err
 }
 
 // read passes a recording to use, and then prints the notes about it. They go to standard error
 // because a recording can imitate any text of the output.
-func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument string, use func(*sessions.Cast) error) error {
+func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument string, use func(*playback.Cast) error) error {
 	if argument == "" {
 		return &usageError{cmd, errors.New("ID or FILE is empty")}
 	}
@@ -74,7 +74,7 @@ func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument stri
 	if !isFile(argument) {
 		// Fetch the index entry first. Otherwise the session could end in between, and the content
 		// would not match the entry's hash.
-		var list shells.List
+		var list execsession.List
 		listErr := r.fetch(ctx, cmd, admin.SessionRequest{Action: "list", ID: argument, Limit: 1}, &list)
 		return r.ask(ctx, cmd, admin.SessionRequest{Action: cmd.Name(), ID: argument}, func(content io.Reader) error {
 			if len(list.Sessions) == 0 || list.More {
@@ -96,7 +96,7 @@ var playSignalGuard = guard.At("play signal")
 
 func newSessionsPlay(s streams) *cobra.Command {
 	var r castReader
-	var player sessions.Player
+	var player playback.Player
 	cmd := &cobra.Command{
 		Use:   "play ID|FILE [--from=OFFSET] [--speed=FACTOR]",
 		Short: "Play a recording in this terminal",
@@ -121,7 +121,7 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 			}
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
-			return r.read(ctx, cmd, args[0], func(cast *sessions.Cast) error {
+			return r.read(ctx, cmd, args[0], func(cast *playback.Cast) error {
 				playing, stop := untilSignal(ctx)
 				defer stop()
 				// A second signal ends the process, also while it waits for a pipe.
@@ -148,10 +148,10 @@ func newSessionsExport(s streams) *cobra.Command {
 	var format, stream string
 	var timestamps bool
 	streamNames := []string{"stdin", "stdout", "stderr"}
-	formats := map[string]func(io.Writer, *sessions.Cast) error{
-		"asciicast": sessions.ExportAsciicast,
-		"text":      sessions.ExportText,
-		"binary":    func(out io.Writer, c *sessions.Cast) error { return sessions.ExportBinary(out, c, stream) },
+	formats := map[string]func(io.Writer, *playback.Cast) error{
+		"asciicast": playback.ExportAsciicast,
+		"text":      playback.ExportText,
+		"binary":    func(out io.Writer, c *playback.Cast) error { return playback.ExportBinary(out, c, stream) },
 	}
 	cmd := &cobra.Command{
 		Use:   "export ID|FILE [--format=asciicast|text|binary]",
@@ -184,13 +184,13 @@ COMMAND 3fa9c1d2 --format=binary | tar -t`,
 			case timestamps && format != "text":
 				return &usageError{cmd, errors.New("--timestamps works only with --format=text")}
 			case timestamps:
-				formats[format] = sessions.ExportTimedText
+				formats[format] = playback.ExportTimedText
 			case stream != "" && !slices.Contains(streamNames, stream):
 				return &usageError{cmd, fmt.Errorf("--stream %q: want stdin, stdout or stderr", stream)}
 			case format == "binary" && terminalScreen(s.out) != nil:
 				return errors.New("binary data is not written to a terminal: redirect the output to a file or a program")
 			}
-			return r.read(cmd.Context(), cmd, args[0], func(cast *sessions.Cast) error { return formats[format](s.out, cast) })
+			return r.read(cmd.Context(), cmd, args[0], func(cast *playback.Cast) error { return formats[format](s.out, cast) })
 		},
 	}
 	cmd.Flags().SortFlags = false

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kuberelay/kuberelay/internal/cli/sessions"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/recording/playback"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
@@ -44,7 +44,7 @@ COMMAND passwd --directory=host-a --directory=host-b`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  exactly("TEXT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			search, err := sessions.NewSearch(args[0], ignoreCase)
+			search, err := playback.NewSearch(args[0], ignoreCase)
 			if err = cmp.Or(err, filter.check()); err != nil {
 				return &usageError{cmd, err}
 			}
@@ -57,7 +57,7 @@ COMMAND passwd --directory=host-a --directory=host-b`,
 			search.Found = out.match
 			search.Problem = out.problem
 			search.Progress = out.progress
-			var totals sessions.Totals
+			var totals playback.Totals
 			err = r.ask(cmd.Context(), cmd, filter.SessionRequest, func(bundle io.Reader) (err error) {
 				defer out.clearProgress()
 				totals, err = search.Run(bundle)
@@ -99,7 +99,7 @@ type searchOutput struct {
 	shownAt time.Time
 }
 
-func (o *searchOutput) match(m sessions.Match) error {
+func (o *searchOutput) match(m playback.Match) error {
 	o.clearProgress()
 	h := m.Session
 	offset := m.Offset.Truncate(time.Second)
@@ -124,7 +124,7 @@ func (o *searchOutput) match(m sessions.Match) error {
 	}
 	var text string
 	if o.widths == nil {
-		o.widths = []int{0, len("1h23m45s"), 0, 0, 0, 0, 0, len(sessions.InCommand)}
+		o.widths = []int{0, len("1h23m45s"), 0, 0, 0, 0, 0, len(playback.InCommand)}
 		o.row(cells)
 		text = o.row([]string{"ID", "OFFSET", "TIME", "CLIENT", "HOST", "CLUSTER", "POD", "IN"}) + "LINE\n"
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/cli/sessions"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/recording/playback"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -38,7 +38,7 @@ COMMAND --directory=a --directory=b --audit-log=all.jsonl`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request := admin.SessionRequest{Action: "verify"}
 			if len(auditLogs) > 0 {
-				logs, err := sessions.OpenAuditLogs(auditLogs)
+				logs, err := playback.OpenAuditLogs(auditLogs)
 				if err != nil {
 					return fmt.Errorf("--audit-log: %w", err)
 				}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/cli/runfiles"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/workstation/runfiles"
 )
 
 func TestErrorsSuggestTheNextStep(t *testing.T) {

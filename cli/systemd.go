@@ -11,12 +11,12 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	sdnotify "github.com/kuberelay/kuberelay/cli/internal/sdnotify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/cli/tracing"
+	"github.com/kuberelay/kuberelay/cli/internal/tracing"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
-	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
-	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
+	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

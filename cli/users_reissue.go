@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 const usersReissueLong = `Replace a user's credential after a laptop was stolen or a token has leaked. The

@@ -12,8 +12,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 func TestRoleBindingsStayWhileAnotherClientNeedsThem(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
+	"github.com/kuberelay/kuberelay/internal/access/revocation"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

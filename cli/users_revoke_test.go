@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 )
 
 func TestAnEarlierReleaseNeedsTheWholeRecordOfCertificates(t *testing.T) {

@@ -31,7 +31,7 @@ func TestTheAdvisedRuleServesCommonClientsAndIsInAllExamples(t *testing.T) {
 		}
 	}
 	for _, file := range []string{
-		"internal/cli/setup/config.yaml.tmpl", "deploy/config.yaml.example", "docs/clients.md", "docs/concepts.md", "docs/policies.md",
+		"internal/install/setup/config.yaml.tmpl", "deploy/config.yaml.example", "docs/clients.md", "docs/concepts.md", "docs/policies.md",
 	} {
 		text, err := os.ReadFile("../" + file)
 		if err != nil {

@@ -2,8 +2,8 @@ package config
 
 import _ "embed" // for the schema
 
-//go:generate sh -c "cd .. && go run ./internal/cmd/schemagen > config/schema.json"
-//go:generate sh -c "cd .. && go run ./internal/cmd/schemagen -docs"
+//go:generate sh -c "cd .. && go run ./internal/tools/schemagen > config/schema.json"
+//go:generate sh -c "cd .. && go run ./internal/tools/schemagen -docs"
 
 //go:embed schema.json
 var schema []byte

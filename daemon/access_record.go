@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/internal/daemon/accessrecord"
+	"github.com/kuberelay/kuberelay/internal/access/accessrecord"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )

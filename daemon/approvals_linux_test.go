@@ -16,16 +16,16 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/webhook"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // wantDecision has the owner of a token decide through a listener.
-func (r team) wantDecision(token string, a admission.Approval, code int, want string) {
+func (r team) wantDecision(token string, a accesscontrol.Approval, code int, want string) {
 	r.T.Helper()
 	body, _ := json.Marshal(a)
-	if got := r.Do("POST", admission.ApprovalsPath, string(body), "Authorization", "Bearer "+token); got.Code != code || !strings.Contains(got.Body, want) {
+	if got := r.Do("POST", accesscontrol.ApprovalsPath, string(body), "Authorization", "Bearer "+token); got.Code != code || !strings.Contains(got.Body, want) {
 		r.T.Errorf("%+v is answered %d %s, want %d and %q", a, got.Code, got.Body, code, want)
 	}
 }
@@ -34,11 +34,11 @@ func TestApproversUseAListener(t *testing.T) {
 	t.Parallel()
 	r := startApproving(t, 3, map[string][]string{"client:leads": {}, "client:dev/corp:ben": nil, "client:carol": {}, "robert": {"corp:ben"}})
 	ann, eve, ben := r.token("ann", "dev"), r.token("eve", "leads"), r.token("ben", "dev")
-	request := admission.Approval{Request: r.asks(ann)}
+	request := accesscontrol.Approval{Request: r.asks(ann)}
 	r.asks(testdaemon.BobToken) // whose approvers are others
 	for token, want := range map[string]int{eve: 1, testdaemon.CarolToken: 1, ann: 0, testdaemon.DaveToken: 0} {
-		var list admission.RequestList
-		got := r.Do("GET", "/clusters/other"+admission.ApprovalsPath, "", "Authorization", "Bearer "+token)
+		var list accesscontrol.RequestList
+		got := r.Do("GET", "/clusters/other"+accesscontrol.ApprovalsPath, "", "Authorization", "Bearer "+token)
 		if err := json.Unmarshal([]byte(got.Body), &list); err != nil || len(list.Requests) != want {
 			t.Errorf("%d %s, want %d requests", got.Code, got.Body, want)
 		}
@@ -46,11 +46,11 @@ func TestApproversUseAListener(t *testing.T) {
 	const unknown = "there is no such request of which"
 	r.wantDecision("nobody", request, 401, "not valid")
 	r.wantDecision(ann, request, 403, unknown)
-	r.wantDecision(testdaemon.DaveToken, admission.Approval{Request: request.Request, Deny: true}, 403, unknown)
-	r.wantDecision(eve, admission.Approval{Request: "0000000000"}, 403, unknown)
+	r.wantDecision(testdaemon.DaveToken, accesscontrol.Approval{Request: request.Request, Deny: true}, 403, unknown)
+	r.wantDecision(eve, accesscontrol.Approval{Request: "0000000000"}, 403, unknown)
 	r.wantDecision(r.token("ann", "leads"), request, 403, "is your own, leads/ann")
 	r.wantDecision(r.token("ann", "leads", "dev"), request, 403, "is your own")
-	r.wantDecision(eve, admission.Approval{Request: request.Request, Deny: true, Reason: "a\x1bb"}, 400, "printable")
+	r.wantDecision(eve, accesscontrol.Approval{Request: request.Request, Deny: true, Reason: "a\x1bb"}, 400, "printable")
 
 	r.wantDecision(ben, request, 200, `"approvedBy":["dev/corp:ben"]`)
 	r.wantDecision(ben, request, 403, "you have already approved")
@@ -71,7 +71,7 @@ func TestApproversUseAListener(t *testing.T) {
 	r.AwaitEvent("RequestReceived", func(e testdaemon.Event) bool {
 		return e.User.Username == "dev/corp:ben" && e.Annotations["kuberelay/operation"] == "approve" && e.Annotations["kuberelay/grant-request"] == request.Request
 	})
-	r.wantDecision(ben, admission.Approval{Request: request.Request, Deny: true, Reason: "enough"}, 200, "")
+	r.wantDecision(ben, accesscontrol.Approval{Request: request.Request, Deny: true, Reason: "enough"}, 200, "")
 	if err := r.Get(testdaemon.Secrets, ann); err == nil {
 		t.Error("the grant is in effect after it was denied")
 	}
@@ -95,7 +95,7 @@ func TestARestartKeepsNoticesAndEvidence(t *testing.T) {
 	defer chat.Close()
 	r := startApproving(t, 0, nil, devCertificates, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Webhook.URL = chat.URL })
 	w := r.Connect("tls", r.Certificate("ann", "dev"))
-	w.Send(testdaemon.Lines("POST "+admission.GrantsPath+" HTTP/1.1\nHost: localhost\nConnection: close\nContent-Length: 14") + `{"reason":"x"}`)
+	w.Send(testdaemon.Lines("POST "+accesscontrol.GrantsPath+" HTTP/1.1\nHost: localhost\nConnection: close\nContent-Length: 14") + `{"reason":"x"}`)
 	w.Receive("POST")
 	certificate := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.User.Username == "dev/corp:ann" }).Annotations["kuberelay/auth-id"]
 	<-refused

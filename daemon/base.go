@@ -11,11 +11,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/latest"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/status/latest"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // base is the state that all components of a daemon share. It refers to no component.
@@ -30,7 +30,7 @@ type base struct {
 	events  admin.Events
 	pulse   stall.Monitor // watches everything that could get stuck
 
-	registry admission.Registry         // the requests in flight
+	registry accesscontrol.Registry     // the requests in flight
 	current  atomic.Pointer[generation] // only the reloader stores it
 }
 
@@ -57,7 +57,7 @@ func newBase(cfg *config.Configuration, o Options) *base {
 	b := &base{options: o, initial: cfg, log: o.Log, metrics: admin.NewMetrics(admin.Build{Version: o.Version})}
 	b.life.ctx, b.life.cancel = context.WithCancel(context.Background())
 	if o.sleeps(cfg) {
-		b.life.rest = new(resting.Gate)
+		b.life.rest = new(idle.Gate)
 	}
 	b.life.failed = make(chan error, 1)
 	b.life.started.Store(new(time.Now()))
@@ -77,7 +77,7 @@ type lifetime struct {
 	ctx    context.Context // of the background work
 	cancel context.CancelFunc
 	work   sync.WaitGroup
-	rest   *resting.Gate // closed in idle mode; nil unless [Options.sleeps]
+	rest   *idle.Gate // closed in idle mode; nil unless [Options.sleeps]
 }
 
 // loop runs f in the background, and restarts it after a panic. Idle mode cancels f's context, and f is

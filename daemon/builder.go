@@ -8,10 +8,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
-	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
-	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
+	"github.com/kuberelay/kuberelay/internal/cluster"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
+	"github.com/kuberelay/kuberelay/internal/reload/credscope"
+	"github.com/kuberelay/kuberelay/internal/status/readiness"
 )
 
 // factories make the parts of a generation.

@@ -17,29 +17,29 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/access/accessrecord"
+	"github.com/kuberelay/kuberelay/internal/access/credcheck"
 	"github.com/kuberelay/kuberelay/internal/cred/signingkey"
-	"github.com/kuberelay/kuberelay/internal/daemon/accessrecord"
-	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
-	"github.com/kuberelay/kuberelay/internal/daemon/observe"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/status/observe"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // clients handles authentication and authorization on shared listeners. It holds the state that outlives a
-// reload, and builds each generation's [admission.Access] from that state.
+// reload, and builds each generation's [accesscontrol.Access] from that state.
 type clients struct {
 	*base
-	access atomic.Pointer[admission.Access] // the current access rules; only the enforcer stores them
+	access atomic.Pointer[accesscontrol.Access] // the current access rules; only the enforcer stores them
 
 	now      func() time.Time // the clock for verifying client credentials
 	key      signingkey.File  // the minter's; guarded by the reloader's lock
 	minter   *identify.Minter
 	issuers  *identify.Issuers
 	users    *identify.Users
-	counts   admission.Counts
+	counts   accesscontrol.Counts
 	refusals credcheck.Monitor // tracks which of the grants' credentials the clusters refuse
 	shells   *recording.Recorder
 	recorder *accessrecord.Recorder // nil without a configuration file

@@ -10,12 +10,12 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/access/credcheck"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // newAccess compiles the policies, clients and grants of a generation's configuration.
-func (cs *clients) newAccess(g *generation) (a admission.Access, err error) {
+func (cs *clients) newAccess(g *generation) (a accesscontrol.Access, err error) {
 	policies := make(map[string]*policy.Policy, len(g.config.Policies))
 	for _, c := range g.config.Policies {
 		compiled, err := policy.Compile(c)
@@ -24,14 +24,14 @@ func (cs *clients) newAccess(g *generation) (a admission.Access, err error) {
 		}
 		policies[c.Name] = compiled
 	}
-	a = admission.Access{
-		Clients:   make(map[string]*admission.Client, len(g.config.Clients)),
+	a = accesscontrol.Access{
+		Clients:   make(map[string]*accesscontrol.Client, len(g.config.Clients)),
 		Listeners: make(map[string]identify.Accepted),
 		Audit:     g.audit,
 		Shells:    cs.shells,
 		CheckUser: g.config.UserNameCheck(),
 	}
-	admission.CountRefusals(&a, &cs.counts)
+	accesscontrol.CountRefusals(&a, &cs.counts)
 	for i := range g.config.Clients {
 		c := &g.config.Clients[i]
 		client, err := cs.newClient(g, c, policies)
@@ -61,10 +61,10 @@ func (cs *clients) newAccess(g *generation) (a admission.Access, err error) {
 	return a, nil
 }
 
-func (cs *clients) newClient(g *generation, c *config.Client, policies map[string]*policy.Policy) (*admission.Client, error) {
+func (cs *clients) newClient(g *generation, c *config.Client, policies map[string]*policy.Policy) (*accesscontrol.Client, error) {
 	count := cs.counts.Of(c.Name, c.Limits)
-	client := &admission.Client{
-		Name: c.Name, Grants: make(map[string]*admission.Grant, len(c.Grants)),
+	client := &accesscontrol.Client{
+		Name: c.Name, Grants: make(map[string]*accesscontrol.Grant, len(c.Grants)),
 		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus, Allowed: header.Allowed(c.AllowImpersonation),
 	}
 	for i := range c.Grants {
@@ -75,23 +75,23 @@ func (cs *clients) newClient(g *generation, c *config.Client, policies map[strin
 		if terms.Unshared {
 			g.fresh.series = append(g.fresh.series, func() { cs.metrics.AddUnsharedCredential(terms.Cluster.Name, c.Name) })
 		}
-		grant := &admission.Grant{Terms: terms}
+		grant := &accesscontrol.Grant{Terms: terms}
 		if c.Grants[i].OnRequest == nil {
 			client.Grants[terms.Cluster.Name] = grant
 			continue
 		}
 		if client.OnRequest == nil {
-			client.OnRequest = make(map[string][]*admission.Grant)
+			client.OnRequest = make(map[string][]*accesscontrol.Grant)
 		}
 		client.OnRequest[terms.Cluster.Name] = append(client.OnRequest[terms.Cluster.Name], grant)
 	}
 	if c.People != nil {
-		client.People = admission.NewPeople(client, &cs.counts, c.Limits)
+		client.People = accesscontrol.NewPeople(client, &cs.counts, c.Limits)
 	}
 	return client, nil
 }
 
-func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t admission.Terms, err error) {
+func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t accesscontrol.Terms, err error) {
 	cluster := g.cluster(c.Cluster)
 	credential := g.credentials[c.Credential]
 	rules := policies[c.Policy]
@@ -103,7 +103,7 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 	case rules == nil:
 		return t, fmt.Errorf("there is no policy %q", c.Policy)
 	}
-	t = admission.Terms{
+	t = accesscontrol.Terms{
 		Cluster: cluster.Route(), Policy: c.ListNamespaces.Apply(rules),
 		PolicyName: cmp.Or(rules.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice, Refused: c.Refused,
 	}
@@ -113,13 +113,13 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 		t.KubeconfigUser = true
 	} else {
 		watched := cs.refusals.Watch(credcheck.Use{Credential: c.Credential, Cluster: c.Cluster}, credential.live)
-		t.Credentials = admission.CheckedCredentials(watched) // the compiler checks the methods that the gates need
+		t.Credentials = accesscontrol.CheckedCredentials(watched) // the compiler checks the methods that the gates need
 		t.Credential = c.Credential
 		t.Caller = credential.config.Caller
 		t.Unshared = !g.shared[c.Credential]
 	}
 	if c.Impersonate.ForPeople() {
-		t.People = &admission.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}
+		t.People = &accesscontrol.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}
 		return t, nil
 	}
 	if t.As, err = c.Impersonate.As(); err != nil {

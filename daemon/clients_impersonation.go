@@ -7,7 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
+	"github.com/kuberelay/kuberelay/internal/access/credcheck"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )

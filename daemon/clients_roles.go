@@ -9,8 +9,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/access/credcheck"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // maxTriedUsers bounds the requests of one check, which is repeated every second.

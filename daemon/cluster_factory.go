@@ -11,11 +11,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/kube/pin"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -39,7 +39,7 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 	if rest != nil {
 		key = whole.Listeners[0].Name
 	} else if personal {
-		rest = &resting.Gate{Watched: true}
+		rest = &idle.Gate{Watched: true}
 	}
 	c.Connection.Load = f.pinned(c, func() string {
 		uid, _ := made.UID()
@@ -94,7 +94,7 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 
 // pinned returns the function through which a running cluster reads its kubeconfig. uid returns the
 // cluster's UID, and is not called for the first load.
-func (f *clusterFactory) pinned(c config.Cluster, uid func() string, gate *resting.Gate) func() (*rest.Config, error) {
+func (f *clusterFactory) pinned(c config.Cluster, uid func() string, gate *idle.Gate) func() (*rest.Config, error) {
 	if c.Connection.Load == nil {
 		return nil // cluster.New returns an error then
 	}

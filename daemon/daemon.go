@@ -12,11 +12,11 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
-	"github.com/kuberelay/kuberelay/internal/daemon/faults"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/reload/credscope"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/status/faults"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 

@@ -11,13 +11,13 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
+	"github.com/kuberelay/kuberelay/internal/access/execsession"
+	"github.com/kuberelay/kuberelay/internal/access/grant"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
+	"github.com/kuberelay/kuberelay/internal/access/revocation"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
-	"github.com/kuberelay/kuberelay/internal/daemon/grant"
-	"github.com/kuberelay/kuberelay/internal/daemon/revocation"
-	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/webhook"
@@ -154,7 +154,7 @@ func (d *decisions) applyBackup(ctx context.Context) error {
 
 // revoke carries out kuberelay revoke, whose response names the exec sessions that were ended.
 func (d *decisions) revoke(ctx context.Context, o admin.RevokeOrder) (admin.Revoked, error) {
-	return shells.Revoke(d.shells, func() (admin.Revoked, error) { return d.revocations.Order(ctx, o) })
+	return execsession.Revoke(d.shells, func() (admin.Revoked, error) { return d.revocations.Order(ctx, o) })
 }
 
 // handleSessions serves kuberelay sessions, from the directory that is configured now.
@@ -164,7 +164,7 @@ func (d *decisions) handleSessions(ctx context.Context, r admin.SessionRequest) 
 			return admin.SessionAnswer{}, err
 		}
 	}
-	all := shells.Of(d.shells)
+	all := execsession.Of(d.shells)
 	if r.Person != "" && all.None(r) {
 		var err error
 		if r.Person, err = d.revocations.PersonName(ctx, r.Client, r.Person); err != nil {

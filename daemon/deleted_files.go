@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/accessrecord"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
-	"github.com/kuberelay/kuberelay/internal/daemon/nextstart"
+	"github.com/kuberelay/kuberelay/internal/access/accessrecord"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/relay"
+	"github.com/kuberelay/kuberelay/internal/reload/nextstart"
 )
 
 // files checks the files and sockets that a daemon relies on, and recreates those that the daemon owns.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
-	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
+	"github.com/kuberelay/kuberelay/internal/cluster"
+	"github.com/kuberelay/kuberelay/internal/frontend"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
+	"github.com/kuberelay/kuberelay/internal/status/readiness"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // generation has the parts that were built from one configuration. It is immutable once it is in
@@ -33,8 +33,8 @@ type generation struct {
 	shared      map[string]bool // see [credscope.Shared]
 	listeners   []*frontend.Listener
 	audit       *audit.Log
-	access      admission.Access  // as built, without the decisions that the enforcer adds
-	adoptedBy   operator.Identity // see [reloader.expectRecord]
+	access      accesscontrol.Access // as built, without the decisions that the enforcer adds
+	adoptedBy   operator.Identity    // see [reloader.expectRecord]
 
 	fresh   fresh             // the new parts
 	updates []update          // for the listeners that were kept

@@ -7,8 +7,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/grant"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/access/grant"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // ApproveAs approves a request as an operator whom the system does not have: tests run as one
@@ -28,8 +28,8 @@ func (d *Daemon) ApproveBy(request string, by admin.Operator) error {
 func (d *Daemon) Unsent() []gossip.Intent { return d.decisions.store.Snapshot().Pending }
 
 // RequestAs requests a client's only grant at a cluster.
-func (d *Daemon) RequestAs(ctx context.Context, client, cluster string) (admission.GrantState, error) {
-	return d.decisions.grants.RequestGrant(ctx, client, cluster, admission.GrantRequest{Reason: "x"})
+func (d *Daemon) RequestAs(ctx context.Context, client, cluster string) (accesscontrol.GrantState, error) {
+	return d.decisions.grants.RequestGrant(ctx, client, cluster, accesscontrol.GrantRequest{Reason: "x"})
 }
 
 // Order revokes or lifts as the processes of users do.

@@ -18,10 +18,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/webhook"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // requesting is a daemon where bob, who may only read pods, can request everything.
@@ -56,9 +56,9 @@ func everything(approvals int) config.Grant {
 }
 
 // request sends a request for a grant, with a token.
-func (r *requesting) request(token, body string) (state admission.GrantState, reply testdaemon.Reply) {
+func (r *requesting) request(token, body string) (state accesscontrol.GrantState, reply testdaemon.Reply) {
 	r.T.Helper()
-	reply = r.Do("POST", admission.GrantsPath, body, "Authorization", "Bearer "+token)
+	reply = r.Do("POST", accesscontrol.GrantsPath, body, "Authorization", "Bearer "+token)
 	if reply.Code == 200 {
 		if err := json.Unmarshal([]byte(reply.Body), &state); err != nil {
 			r.T.Fatal(err)
@@ -73,7 +73,7 @@ func (r *requesting) allowed() bool {
 }
 
 // approved requests everything for bob, and has it approved.
-func (r *requesting) approved(period string) admission.GrantState {
+func (r *requesting) approved(period string) accesscontrol.GrantState {
 	r.T.Helper()
 	asked, reply := r.request(testdaemon.BobToken, `{"reason":"ticket","for":"`+period+`"}`)
 	if reply.Code != 200 {
@@ -169,8 +169,8 @@ func TestNobodyApprovesTheirOwnRequest(t *testing.T) {
 	r := startRequesting(t)
 	w := r.Connect("sock") // identifies the user who runs the test, and who is the operator
 	body := `{"reason":"mine"}`
-	w.Send(testdaemon.Lines("POST "+admission.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: "+strconv.Itoa(len(body))) + body)
-	var asked admission.GrantState
+	w.Send(testdaemon.Lines("POST "+accesscontrol.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: "+strconv.Itoa(len(body))) + body)
+	var asked accesscontrol.GrantState
 	if got := w.Receive("POST"); got.Code != 200 || json.Unmarshal([]byte(got.Body), &asked) != nil {
 		t.Fatalf("%d %s", got.Code, got.Body)
 	}
@@ -268,7 +268,7 @@ func TestPersonsWhoseNamesHaveSlashes(t *testing.T) {
 		w.Send(request)
 		return w.Receive(strings.Fields(request)[0])
 	}
-	post := testdaemon.Lines("POST "+admission.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`
+	post := testdaemon.Lines("POST "+accesscontrol.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`
 	secrets := testdaemon.Lines("GET " + testdaemon.Secrets + " HTTP/1.1\nHost: localhost")
 	for _, name := range []string{"ann/x", "../bob", "test/all"} {
 		if got := ask(name, post); got.Code != 200 {
@@ -392,7 +392,7 @@ func TestClientsDoNotHoldUpOperators(t *testing.T) {
 	codes := make(chan int, 2)
 	for range 2 {
 		go func() {
-			codes <- r.Do("POST", admission.GrantsPath, `{"reason":"x"}`, "Authorization", "Bearer "+testdaemon.BobToken).Code
+			codes <- r.Do("POST", accesscontrol.GrantsPath, `{"reason":"x"}`, "Authorization", "Bearer "+testdaemon.BobToken).Code
 		}()
 	}
 	if code := <-codes; code != 429 {

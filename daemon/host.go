@@ -9,18 +9,18 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/daemon/quota"
-	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
+	"github.com/kuberelay/kuberelay/internal/access/quota"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/peering"
 	"github.com/kuberelay/kuberelay/internal/relay"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/status/readiness"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // host is this daemon as one host of an installation: it gossips with the peers, relays for them, and
@@ -87,7 +87,7 @@ var (
 // start opens the relay and joins the peers. It also starts the loop that ends obsolete streams, which
 // their clients have reopened here or on a peer. With shareLimits, the clients' usage counts are shared
 // with the peers.
-func (h *host) start(ctx context.Context, counts *admission.Counts) error {
+func (h *host) start(ctx context.Context, counts *accesscontrol.Counts) error {
 	h.startRelay()
 	h.enforcer.UpdatePeers()
 	h.advertise()

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )

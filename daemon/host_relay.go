@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/relay"

@@ -11,10 +11,10 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	protocol "github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -78,9 +78,9 @@ func TestARemovedHostServesNobody(t *testing.T) {
 			{"proxy", "DELETE " + testdaemon.Secrets, ""},
 			{"proxy", "DELETE " + testdaemon.Secrets, asProbe},
 			{"single", "DELETE " + testdaemon.Secrets, ""},
-			{"proxy", "POST " + admission.CredentialPath, ""},
-			{"tls", "POST " + admission.GrantsPath, ""},
-			{"tls", "POST " + admission.ApprovalsPath, ""},
+			{"proxy", "POST " + accesscontrol.CredentialPath, ""},
+			{"tls", "POST " + accesscontrol.GrantsPath, ""},
+			{"tls", "POST " + accesscontrol.ApprovalsPath, ""},
 			{"tls", "GET " + protocol.LoginPath, ""},
 			{"tls", "GET " + protocol.ClustersPath, ""},
 			{"tls", "GET " + protocol.GroupsPath, asProbe},
@@ -95,7 +95,7 @@ func TestARemovedHostServesNobody(t *testing.T) {
 		if n := a.Metric(`kuberelay_denied_total{reason="host_removed"}`); n != len(refused) {
 			t.Errorf("%d refusals are counted, want %d", n, len(refused))
 		}
-		if got := a.send("tls", "GET "+admission.GrantsPath, asProbe); protocol.ParseReport([]byte(got.Body)) == nil {
+		if got := a.send("tls", "GET "+accesscontrol.GrantsPath, asProbe); protocol.ParseReport([]byte(got.Body)) == nil {
 			t.Errorf("a probe has reached the endpoint at its path: %d %s", got.Code, got.Body)
 		}
 		if _, err := a.passThrough(); err == nil {

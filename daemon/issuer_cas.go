@@ -4,7 +4,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 )
 
 // issuerCAs are the CAs of a generation's OpenID Connect issuers, by file path.

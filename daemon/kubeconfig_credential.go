@@ -7,8 +7,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 )
 
 // kubeconfigCredentialStatus returns the status of the credential in a cluster's kubeconfig. worthListing is false

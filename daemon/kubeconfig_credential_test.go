@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 )
 
 // It is still sent, so requests get the API server's 401.

@@ -13,17 +13,17 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
-	"github.com/kuberelay/kuberelay/internal/daemon/observe"
-	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
+	"github.com/kuberelay/kuberelay/internal/cluster"
+	"github.com/kuberelay/kuberelay/internal/frontend"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/status/observe"
+	"github.com/kuberelay/kuberelay/internal/status/readiness"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/static"
 )
 
@@ -115,7 +115,7 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 
 // endRequestsAt ends the requests of a retired listener. Its name may be in use at another address.
 func (f *listenerFactory) endRequestsAt(l *frontend.Listener) {
-	f.registry.RefuseIf(flight.Match{}, errListenerRemoved, func(r *flight.Request[*admission.Caller]) bool {
+	f.registry.RefuseIf(flight.Match{}, errListenerRemoved, func(r *flight.Request[*accesscontrol.Caller]) bool {
 		return r.Listener == l
 	})
 }
@@ -124,12 +124,12 @@ func (f *listenerFactory) endRequestsAt(l *frontend.Listener) {
 // that end-to-end tests can shorten it with -ldflags=-X.
 var mintedFor = "10m"
 
-// sharedOptions returns the admission settings of a listener that identifies its clients.
-func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener) *admission.SharedOptions {
-	s := &admission.SharedOptions{
+// sharedOptions returns the access settings of a listener that identifies its clients.
+func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener) *accesscontrol.SharedOptions {
+	s := &accesscontrol.SharedOptions{
 		Access:  &f.clients.access,
 		Cluster: c.Cluster,
-		Hosts:   admission.DefaultHosts(c.Address),
+		Hosts:   accesscontrol.DefaultHosts(c.Address),
 		Peer:    frontend.PeerOf,
 
 		GraphicalClients: c.GraphicalClients,
@@ -141,7 +141,7 @@ func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener
 		s.Stale = at.Stale
 	}
 	if len(c.Hosts) > 0 {
-		s.Hosts = admission.CleanHosts(c.Hosts)
+		s.Hosts = accesscontrol.CleanHosts(c.Hosts)
 	}
 	f.addHosts(s, c)
 	if slices.Contains(c.Identify, identify.UID) { // only connections to a Unix socket have a uid
@@ -153,7 +153,7 @@ func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener
 	return s
 }
 
-// addSingleOptions adds the admission settings of a single listener, which are kubectl proxy's.
+// addSingleOptions adds the access settings of a single listener, which are kubectl proxy's.
 func (f *listenerFactory) addSingleOptions(o *proxy.Options, c config.Listener, to *cluster.Cluster) error {
 	o.Cluster = to.Route()
 	o.APIPrefix = c.APIPrefix
@@ -177,11 +177,11 @@ func (f *listenerFactory) addSingleOptions(o *proxy.Options, c config.Listener, 
 }
 
 // addHosts lets a shared listener tell its clients about this host and the others, and how people log in.
-func (f *listenerFactory) addHosts(s *admission.SharedOptions, c config.Listener) {
+func (f *listenerFactory) addHosts(s *accesscontrol.SharedOptions, c config.Listener) {
 	own := ""
 	if u, err := hosts.ParseURL(c.AdvertiseURL); err == nil {
 		own = u.String()
-		s.Hosts = append(s.Hosts, admission.CleanHosts([]string{u.Hostname()})...)
+		s.Hosts = append(s.Hosts, accesscontrol.CleanHosts([]string{u.Hostname()})...)
 	}
 	if name := hosts.SharedHost(c.SharedName); name != "" {
 		s.Hosts = append(s.Hosts, name)

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unsafe"
 
-	daemonlock "github.com/kuberelay/kuberelay/internal/daemon/lock"
+	daemonlock "github.com/kuberelay/kuberelay/internal/run/lock"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 

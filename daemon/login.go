@@ -11,8 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/peering"
 )
 
 // loginService serves kuberelay login URL at one listener. A listener outlives reloads, so its responses

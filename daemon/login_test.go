@@ -12,8 +12,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/peering"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/issued"
 )
 
 // lostState labels the entry in which [files] reports the error from [decision.Loss].

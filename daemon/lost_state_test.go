@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // requestable gives alice a grant on request, at a cluster that has the same name on all hosts.
@@ -51,7 +51,7 @@ func TestGrantsHoldOnAllHosts(t *testing.T) {
 	const token = "token-of-alice"
 	request := func(on *changing) {
 		t.Helper()
-		if r := on.Do("POST", admission.GrantsPath, `{"reason":"ticket"}`, "Authorization", "Bearer "+token); r.Code != 200 {
+		if r := on.Do("POST", accesscontrol.GrantsPath, `{"reason":"ticket"}`, "Authorization", "Bearer "+token); r.Code != 200 {
 			t.Fatalf("%d %s", r.Code, r.Body)
 		}
 	}

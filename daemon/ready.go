@@ -8,13 +8,13 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/access/credcheck"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/peering"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/status/readiness"
 )
 
 // Ready returns nil if a load balancer should send the clients of every cluster to this host. Each

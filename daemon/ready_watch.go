@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
+	"github.com/kuberelay/kuberelay/internal/access/credcheck"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 

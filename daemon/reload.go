@@ -16,12 +16,12 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
-	"github.com/kuberelay/kuberelay/internal/daemon/lock"
-	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
+	"github.com/kuberelay/kuberelay/internal/reload/credscope"
+	"github.com/kuberelay/kuberelay/internal/run/lock"
+	"github.com/kuberelay/kuberelay/internal/status/observe"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 

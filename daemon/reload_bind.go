@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/frontend"
 )
 
 // testBindTimeout bounds the lookups of host names in [bindError.resolved], during which no reload can begin.

@@ -6,9 +6,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
+	"github.com/kuberelay/kuberelay/internal/run/lock"
 )
 
 // filePoll is how often the configuration file and certificates are checked.

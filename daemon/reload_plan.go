@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/frontend"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/status/observe"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // team is a daemon with the people of dev, who may request everything, and those of leads, who
@@ -107,7 +107,7 @@ func TestALeakedTokenIsRevoked(t *testing.T) {
 		{"Bearer " + idToken, idToken, "oidc:" + r.issuer.URL + "#ann"},
 	} {
 		status := func(token string) int {
-			return r.Do("GET", admission.GrantsPath, "", "Authorization", "Bearer "+token).Code
+			return r.Do("GET", accesscontrol.GrantsPath, "", "Authorization", "Bearer "+token).Code
 		}
 		done, err := r.operator.Revoke(t.Context(), c.typed, 0, "found "+c.token+" in a repository")
 		if err != nil || !strings.HasPrefix(done.Client, c.name) || status(c.token) != 401 || status(testdaemon.AliceToken) != 200 {
@@ -246,7 +246,7 @@ func TestOnlyGivingRightsNeedsAnAuditEvent(t *testing.T) {
 	wantError(t, "a lift", err, refused)
 	_, err = r.operator.Revoke(ctx, "carol", time.Hour, "")
 	wantError(t, "a shorter revocation", err, refused)
-	r.wantDecision(lead, admission.Approval{Request: first}, 503, "audit")
+	r.wantDecision(lead, accesscontrol.Approval{Request: first}, 503, "audit")
 	if s := r.Daemon.Status(); !s.Grants[1].Waits() || !revoked("carol", true)(s) {
 		t.Errorf("something was given: %+v", s.Grants)
 	}
@@ -255,7 +255,7 @@ func TestOnlyGivingRightsNeedsAnAuditEvent(t *testing.T) {
 	wantError(t, "a revocation", err, "")
 	_, err = r.operator.Deny(ctx, first, "")
 	wantError(t, "a denial", err, "")
-	r.wantDecision(lead, admission.Approval{Request: second, Deny: true}, 200, second)
+	r.wantDecision(lead, accesscontrol.Approval{Request: second, Deny: true}, 200, second)
 	if _, reply := r.request(testdaemon.BobToken, `{"end":true}`); reply.Code != 200 || len(r.Daemon.Status().Grants) > 0 {
 		t.Errorf("giving a grant back: %d %s; left are %+v", reply.Code, reply.Body, r.Daemon.Status().Grants)
 	}
@@ -267,7 +267,7 @@ func TestAnyEvidenceOfAPersonEndsTheirGrants(t *testing.T) {
 	certificate := r.Certificate("ann", "dev")
 	ask := func(w *testdaemon.Wire) {
 		t.Helper()
-		w.Send(testdaemon.Lines("POST "+admission.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`)
+		w.Send(testdaemon.Lines("POST "+accesscontrol.GrantsPath+" HTTP/1.1\nHost: localhost\nContent-Length: 14") + `{"reason":"x"}`)
 		if got := w.Receive("POST"); got.Code != 200 {
 			t.Fatalf("%d %s", got.Code, got.Body)
 		}

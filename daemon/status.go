@@ -8,16 +8,16 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/access/execsession"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
-	"github.com/kuberelay/kuberelay/internal/daemon/faults"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
-	"github.com/kuberelay/kuberelay/internal/daemon/shells"
-	"github.com/kuberelay/kuberelay/internal/daemon/traffic"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/frontend"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/status/faults"
+	"github.com/kuberelay/kuberelay/internal/status/traffic"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // statusReporter collects the status of the other parts, for the status document and the metrics.
@@ -62,7 +62,7 @@ func (r *statusReporter) connect() {
 	v.inFlight.Beat = p.Beat("requests in flight")
 	v.clients.Read = func() []admin.ClientStatus { return clientsOf(access.Load()) }
 	v.clients.Beat = p.Beat("clients")
-	v.shells.Read = func() admin.Status { return shells.Status(r.clients.shells) }
+	v.shells.Read = func() admin.Status { return execsession.Status(r.clients.shells) }
 	v.shells.Beat = p.Beat("shells")
 	v.peers.Read = r.host.peersStatus
 	v.peers.Beat = p.Beat("peers")
@@ -265,11 +265,11 @@ func (r *statusReporter) connections() map[string]admin.Connections {
 	return all
 }
 
-func clientsOf(a *admission.Access) []admin.ClientStatus {
+func clientsOf(a *accesscontrol.Access) []admin.ClientStatus {
 	now := time.Now()
 	clients := make([]admin.ClientStatus, 0, len(a.Clients))
 	listed := make(map[string]bool, len(a.Clients))
-	add := func(c *admission.Client) {
+	add := func(c *accesscontrol.Client) {
 		listed[c.Name] = true
 		u := c.Limiter.Usage()
 		s := admin.ClientStatus{
@@ -305,7 +305,7 @@ func clientsOf(a *admission.Access) []admin.ClientStatus {
 	return clients
 }
 
-func inFlight(r *admission.Registry) admin.InFlightStatus {
+func inFlight(r *accesscontrol.Registry) admin.InFlightStatus {
 	counts := r.Counts()
 	return admin.InFlightStatus{
 		Requests: int64(counts[""]), Watches: int64(counts["watch"]),

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/peering"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -114,7 +114,7 @@ func within(ctx context.Context, limit time.Duration, f func(context.Context)) {
 }
 
 // awaitIdle waits until no request is in flight.
-func awaitIdle(ctx context.Context, r *admission.Registry) error {
+func awaitIdle(ctx context.Context, r *accesscontrol.Registry) error {
 	var n int
 	if poll(ctx, 10*time.Millisecond, func() bool { n = r.Len(); return n == 0 }) {
 		return nil

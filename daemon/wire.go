@@ -6,12 +6,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/faults"
-	"github.com/kuberelay/kuberelay/internal/daemon/observe"
-	"github.com/kuberelay/kuberelay/internal/daemon/socketgroup"
+	"github.com/kuberelay/kuberelay/internal/access/socketgroup"
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/internal/status/faults"
+	"github.com/kuberelay/kuberelay/internal/status/observe"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 )
 
 // build creates the components in dependency order, and activates the first generation.

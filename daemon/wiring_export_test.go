@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/frontend"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // Route returns what the requests for a cluster are forwarded to.

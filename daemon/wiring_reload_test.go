@@ -16,12 +16,12 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func unchanged(*config.Configuration) {}
@@ -125,7 +125,7 @@ func TestACredentialIsWatchedUntilAReloadRemovesIt(t *testing.T) {
 func TestARemovedClusterGetsNoLateRequest(t *testing.T) {
 	withShared(t, unedited, func(t *testing.T, r *testdaemon.Shared) {
 		late := proxy.NewHandler(proxy.Options{
-			Listener: "late", Registry: new(admission.Registry), Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+			Listener: "late", Registry: new(accesscontrol.Registry), Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
 			Cluster: r.Daemon.Route("other"),
 		})
 		r.Reload(func(c *config.Configuration) {

@@ -18,7 +18,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/config"
 	protocol "github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
@@ -26,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -250,9 +250,9 @@ func TestAnAccessRequestNeedsApprovalAndExpires(t *testing.T) {
 			return []byte(got.Body)
 		}
 		wantCode(r, http.StatusForbidden, testdaemon.BobToken, testdaemon.Secrets)
-		var asked admission.GrantState
-		succeed(t, json.Unmarshal(post(testdaemon.BobToken, admission.GrantsPath, `{"reason":"ticket"}`), &asked))
-		post(testdaemon.AliceToken, admission.ApprovalsPath, string(testdaemon.MustJSON(t, admission.Approval{Request: asked.Request})))
+		var asked accesscontrol.GrantState
+		succeed(t, json.Unmarshal(post(testdaemon.BobToken, accesscontrol.GrantsPath, `{"reason":"ticket"}`), &asked))
+		post(testdaemon.AliceToken, accesscontrol.ApprovalsPath, string(testdaemon.MustJSON(t, accesscontrol.Approval{Request: asked.Request})))
 		wantCode(r, http.StatusOK, testdaemon.BobToken, testdaemon.Secrets)
 
 		r.Servers[0].Watch(testdaemon.Secrets, nil)
@@ -290,8 +290,8 @@ func TestAMintedTokenLastsTenMinutesAndSurvivesARestart(t *testing.T) {
 	key := t.TempDir() + "/key"
 	withKey := func(r *testdaemon.Shared, _ *config.Configuration) { r.Options.SigningKeyFile = key }
 	w := testdaemon.StartShared(t, 1, withKey).Connect("sock")
-	w.Send(testdaemon.Lines("POST " + admission.CredentialPath + " HTTP/1.1\nHost: localhost\nContent-Length: 0"))
-	var minted admission.MintedToken
+	w.Send(testdaemon.Lines("POST " + accesscontrol.CredentialPath + " HTTP/1.1\nHost: localhost\nContent-Length: 0"))
+	var minted accesscontrol.MintedToken
 	succeed(t, json.Unmarshal([]byte(w.Receive(http.MethodPost).Body), &minted))
 	if minted.Token == "" || minted.ExpirationTimestamp.After(time.Now().Add(10*time.Minute)) {
 		t.Errorf("the token has %d bytes, and expires at %v", len(minted.Token), minted.ExpirationTimestamp)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip/replica"
 	"github.com/kuberelay/kuberelay/gossip/wire"
-	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 )
 
 // publisher publishes this node's facts, which no other node may write. meshState.mu guards it.

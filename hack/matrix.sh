@@ -54,7 +54,7 @@ if [ -z "${KUBERELAY_E2E_BINARY:-}" ]; then
 	export KUBERELAY_E2E_BINARY=$work/kuberelay
 	go build -ldflags=-w -o "$KUBERELAY_E2E_BINARY" ./cmd/kuberelay
 fi
-go build -o "$work/testcount" ./internal/cmd/testcount
+go build -o "$work/testcount" ./internal/tools/testcount
 go -C test/oldclient build -o /dev/null . # not later, beside API servers that need the cores
 go -C test/e2e test -c -vet=off -tags=matrix -ldflags=-w -o "$work/tests"
 

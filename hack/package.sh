@@ -29,7 +29,7 @@ if [ "$ARCH" != "$(go env GOHOSTARCH)" ]; then
 	program=$stage/kuberelay-here
 	hack/build.sh "$program"
 fi
-go run ./internal/cmd/manpages "$PACKAGE_VERSION" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)" "$stage/man"
+go run ./internal/tools/manpages "$PACKAGE_VERSION" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)" "$stage/man"
 (cd hack/package && go run ./notices ../..) >"$stage/THIRD-PARTY-NOTICES"
 "$program" completion bash >"$stage/completion/kuberelay.bash"
 "$program" completion fish >"$stage/completion/kuberelay.fish"

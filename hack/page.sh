@@ -9,4 +9,4 @@ have_chromium || missing "the status page cannot be tested without ${CHROMIUM:-c
 KUBERELAY_SCREENSHOTS=$(mkdir -p "${KUBERELAY_SCREENSHOTS:-bin/screenshots}" && cd "${KUBERELAY_SCREENSHOTS:-bin/screenshots}" && pwd)
 export KUBERELAY_SCREENSHOTS
 echo "screenshots: $KUBERELAY_SCREENSHOTS"
-go test -json -tags=page -count=1 "$@" ./test/page | go run ./internal/cmd/testcount
+go test -json -tags=page -count=1 "$@" ./test/page | go run ./internal/tools/testcount

@@ -35,9 +35,9 @@ core=(./balancer ./health ./gossip ./auth)
 
 # These take longest, and start next so that the run does not end with one package waiting alone.
 longest=(
-	./daemon ./test/sim ./cli ./internal/daemon/cluster ./internal/passthrough ./internal/proxy/forward
-	./internal/cli/portforward ./internal/proxy/admission ./internal/proxy/resume
-	./internal/daemon/frontend ./internal/relay ./internal/recording ./proxy/stream ./proxy/share
+	./daemon ./test/sim ./cli ./internal/cluster ./proxy/passthrough ./proxy/forward
+	./internal/workstation/portforward ./proxy/accesscontrol ./proxy/resume
+	./internal/frontend ./internal/relay ./internal/recording ./proxy/stream ./proxy/share
 	./test/recordings ./test/architecture
 )
 
@@ -64,7 +64,7 @@ test_as_root() {
 }
 
 # These packages run on one goroutine, so the race detector would only repeat their tests slowly.
-sequential=(./config ./internal/cmd/manpages ./internal/cmd/schemagen ./internal/text/strictyaml ./test/architecture)
+sequential=(./config ./internal/tools/manpages ./internal/tools/schemagen ./internal/text/strictyaml ./test/architecture)
 
 # is_sequential reports whether a package is on that list, and still starts no goroutine.
 # The excluded file only quotes such code.
@@ -111,7 +111,7 @@ test_module() {
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-go build -o "$work/testcount" ./internal/cmd/testcount
+go build -o "$work/testcount" ./internal/tools/testcount
 {
 	failed=0
 	for module in "${modules[@]}"; do

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
@@ -57,7 +57,7 @@ type Options struct {
 	// Pulse is the watchdog that detects a stuck goroutine of the group.
 	Pulse stall.Subject
 	// Rest is the gate for idle mode. No probe starts while it is closed.
-	Rest *resting.Gate
+	Rest *idle.Gate
 }
 
 // Group checks the health of one cluster's upstreams. All methods are safe for concurrent use.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 )
 
 const (

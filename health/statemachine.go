@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"net/url"
 
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -56,84 +56,84 @@ const (
 // The types that say who may call a shared listener.
 type (
 	// SharedOptions are a shared listener's options in addition to [Options].
-	SharedOptions = admission.SharedOptions
+	SharedOptions = accesscontrol.SharedOptions
 	// Access says who may call shared listeners, and what they may do.
-	Access = admission.Access
+	Access = accesscontrol.Access
 	// Client holds the grants and limits of a client, or of one person if the client stands for many.
-	Client = admission.Client
+	Client = accesscontrol.Client
 	// People tracks the individual users of a client that stands for many people.
-	People = admission.People
+	People = accesscontrol.People
 	// PersonAs says which user each person is impersonated as.
-	PersonAs = admission.PersonAs
+	PersonAs = accesscontrol.PersonAs
 	// Grant says how a client may use a cluster.
-	Grant = admission.Grant
+	Grant = accesscontrol.Grant
 	// Terms are what a grant allows, and with which credential.
-	Terms = admission.Terms
+	Terms = accesscontrol.Terms
 	// GrantName is the name of a grant that needs an access request, for one client or person.
-	GrantName = admission.GrantName
+	GrantName = accesscontrol.GrantName
 	// Granted is a grant that an access request has put into effect.
-	Granted = admission.Granted
+	Granted = accesscontrol.Granted
 	// Caller holds a request's authenticated client and the authorization decision.
-	Caller = admission.Caller
+	Caller = accesscontrol.Caller
 	// Denial describes a request that admission refused. Such a request has no [Record].
-	Denial = admission.Denial
+	Denial = accesscontrol.Denial
 	// Count has the counters of one client or person. It survives reloads.
-	Count = admission.Count
+	Count = accesscontrol.Count
 	// Counts has the counters of all clients, by name.
-	Counts = admission.Counts
+	Counts = accesscontrol.Counts
 	// Seen counts a client's requests and has the time of the last one.
-	Seen = admission.Seen
+	Seen = accesscontrol.Seen
 	// Surplus counts the requests that exceed a client's limits.
-	Surplus = admission.Surplus
+	Surplus = accesscontrol.Surplus
 )
 
 // Registry knows the requests in flight, and who makes them.
-type Registry = admission.Registry
+type Registry = accesscontrol.Registry
 
 // StatusClientClosed stands for "the client left before the response" in metrics, logs and audit
 // events.
-const StatusClientClosed = admission.StatusClientClosed
+const StatusClientClosed = accesscontrol.StatusClientClosed
 
 // NewPeople returns the People of a client. The limits apply to each person separately.
 func NewPeople(of *Client, counts *Counts, limits limit.Config) *People {
-	return admission.NewPeople(of, counts, limits)
+	return accesscontrol.NewPeople(of, counts, limits)
 }
 
 // DefaultHosts returns the host names of a shared listener that has none configured.
-func DefaultHosts(address string) []string { return admission.DefaultHosts(address) }
+func DefaultHosts(address string) []string { return accesscontrol.DefaultHosts(address) }
 
 // CleanHosts returns configured host names in the form of [SharedOptions].
-func CleanHosts(names []string) []string { return admission.CleanHosts(names) }
+func CleanHosts(names []string) []string { return accesscontrol.CleanHosts(names) }
 
 // The paths that a shared listener serves itself.
 const (
-	CredentialPath = admission.CredentialPath
-	GrantsPath     = admission.GrantsPath
-	ApprovalsPath  = admission.ApprovalsPath
+	CredentialPath = accesscontrol.CredentialPath
+	GrantsPath     = accesscontrol.GrantsPath
+	ApprovalsPath  = accesscontrol.ApprovalsPath
 )
 
 // The request and response bodies of those paths, and the interfaces that serve them.
 type (
 	// MintedToken is the response of [CredentialPath].
-	MintedToken = admission.MintedToken
+	MintedToken = accesscontrol.MintedToken
 	// GrantRequest is the body of a POST to [GrantsPath].
-	GrantRequest = admission.GrantRequest
+	GrantRequest = accesscontrol.GrantRequest
 	// GrantState is the client's view of a grant that needs an access request.
-	GrantState = admission.GrantState
+	GrantState = accesscontrol.GrantState
 	// GrantList is the response to a GET of [GrantsPath].
-	GrantList = admission.GrantList
+	GrantList = accesscontrol.GrantList
 	// Granting handles access requests.
-	Granting = admission.Granting
+	Granting = accesscontrol.Granting
 	// GrantError is why an access request is refused.
-	GrantError = admission.GrantError
+	GrantError = accesscontrol.GrantError
 	// Approval is the body of a POST to [ApprovalsPath].
-	Approval = admission.Approval
+	Approval = accesscontrol.Approval
 	// RequestState is the approvers' view of an access request.
-	RequestState = admission.RequestState
+	RequestState = accesscontrol.RequestState
 	// RequestList is the response to a GET of [ApprovalsPath].
-	RequestList = admission.RequestList
+	RequestList = accesscontrol.RequestList
 	// Approving takes approvers' decisions.
-	Approving = admission.Approving
+	Approving = accesscontrol.Approving
 )
 
 // CloseReason says who ended a request.

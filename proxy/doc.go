@@ -6,7 +6,7 @@
 //
 // A [Handler] passes each request through these packages in internal/proxy:
 //
-//   - admission authenticates and authorizes the client, and serves kuberelay's own endpoints.
+//   - accesscontrol authenticates and authorizes the client, and serves kuberelay's own endpoints.
 //   - forward sends the request to an API server, retries it if that is safe, and copies the
 //     response to the client.
 //   - resume continues watches and log streams at another API server when theirs fails.

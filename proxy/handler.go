@@ -9,14 +9,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/internal/proxy/resume"
-	"github.com/kuberelay/kuberelay/internal/proxy/writeretry"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
+	"github.com/kuberelay/kuberelay/proxy/resume"
+	"github.com/kuberelay/kuberelay/proxy/writeretry"
 )
 
 // Options configure the handler of one listener.
@@ -27,7 +27,7 @@ type Options struct {
 	// listener.
 	Cluster *forward.Cluster
 	// Registry gets the listener's requests; all listeners share one. Required.
-	Registry *admission.Registry
+	Registry *accesscontrol.Registry
 	// Owner identifies the listener's address across reloads: see
 	// [flight.Anonymous]. It is compared with ==.
 	Owner any
@@ -52,7 +52,7 @@ type Options struct {
 	AppendServerPath bool
 	// Shared makes the listener a shared one. Cluster, Filter, APIPrefix, Static and
 	// AppendServerPath are then ignored.
-	Shared *admission.SharedOptions
+	Shared *accesscontrol.SharedOptions
 	// KeepAlive is the TCP keep-alive period of upgraded connections. Zero keeps the default, and a
 	// negative value disables keep-alives.
 	KeepAlive time.Duration
@@ -70,10 +70,10 @@ type Options struct {
 
 // Handler serves one listener, single or shared.
 type Handler struct {
-	o         Options
-	admission admission.Listener
-	streams   *resume.Listener
-	draining  atomic.Bool
+	o        Options
+	access   accesscontrol.Listener
+	streams  *resume.Listener
+	draining atomic.Bool
 }
 
 // NewHandler returns the handler of one listener. It does not check o.
@@ -82,17 +82,17 @@ func NewHandler(o Options) *Handler {
 		o.Log = zap.NewNop()
 	}
 	h := &Handler{o: o}
-	h.admission = admission.Listener{
+	h.access = accesscontrol.Listener{
 		Log: o.Log, KeepAlive: o.KeepAlive, AppendServerPath: o.AppendServerPath || o.Shared != nil,
 		ShouldReconnect: o.ShouldReconnect, Name: o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
 		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
 		Observer: observer{&h.o}, HostRemoved: o.HostRemoved,
-		Current: func() *admission.Listener { return &h.latest().admission },
+		Current: func() *accesscontrol.Listener { return &h.latest().access },
 	}
 	if o.RetryWrites != nil {
-		h.admission.AfterWrite = writeretry.Suggest
+		h.access.AfterWrite = writeretry.Suggest
 		if *o.RetryWrites {
-			h.admission.AfterWrite = writeretry.Retry(h.admit)
+			h.access.AfterWrite = writeretry.Retry(h.admit)
 		}
 	}
 	h.streams = resume.NewListener(func() bool { return h.latest().draining.Load() })
@@ -129,7 +129,7 @@ func (h *Handler) begin(w http.ResponseWriter, r *http.Request) *resume.Stream {
 
 // admit runs the listener's checks. If they refuse the request, admit responds and returns nil.
 func (h *Handler) admit(w http.ResponseWriter, r *http.Request) *forward.Request {
-	if admitted := h.admission.Admit(w, r); admitted != nil {
+	if admitted := h.access.Admit(w, r); admitted != nil {
 		return &admitted.Request
 	}
 	return nil
@@ -168,12 +168,14 @@ func (h *Handler) Drain() { h.draining.Store(true) }
 
 // Retire makes a single listener refuse all further requests. [flight.Anonymous] matches the
 // requests that were sent earlier.
-func (h *Handler) Retire(why *flight.EndedError) { h.admission.Retire(why) }
+func (h *Handler) Retire(why *flight.EndedError) { h.access.Retire(why) }
 
 // EndRejected ends the open reads and streams of a single listener's earlier handlers that this handler's
 // filter rejects. Call it once [Options.Now] returns this handler.
-func (h *Handler) EndRejected() { h.admission.EndRejected() }
+func (h *Handler) EndRejected() { h.access.EndRejected() }
 
 // AnswerFull refuses a request because all connections that a listener may have are
 // in use.
-func AnswerFull(w http.ResponseWriter, limit int) { answer.Full(limit).Write(w, answer.NewAuditID()) }
+func AnswerFull(w http.ResponseWriter, limit int) {
+	localreply.Full(limit).Write(w, localreply.NewAuditID())
+}

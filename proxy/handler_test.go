@@ -3,15 +3,15 @@ package proxy
 import (
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // All listeners share a registry.
 func TestDrainOfAListenerLeavesTheStreamsOfOthers(t *testing.T) {
-	var r admission.Registry
-	var f flight.Flight[*admission.Caller]
+	var r accesscontrol.Registry
+	var f flight.Flight[*accesscontrol.Caller]
 	r.Add(&f)
 	f.Attempt(&upstream.Upstream{ID: "u"}, true, nil)
 	stream := flight.NewStream(func(err error) { t.Errorf("another listener's stream was ended: %v", err) })

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
@@ -32,9 +32,9 @@ type Record struct {
 	IsolatedError     bool  // Code is the 5xx of an invalid apply or of an unavailable APIService
 	HostFailed        bool  // the upstream is a kuberelay host, and has marked the response as its own failure
 
-	Caller      *admission.Caller  // nil on a single listener
-	CloseReason flight.CloseReason // who ended the request early; empty if nobody did
-	Refused     forward.Refused    // why the request was not sent although it was admitted
+	Caller      *accesscontrol.Caller // nil on a single listener
+	CloseReason flight.CloseReason    // who ended the request early; empty if nobody did
+	Refused     forward.Refused       // why the request was not sent although it was admitted
 }
 
 // Recorder records requests. Its methods are called on the requests'
@@ -44,16 +44,16 @@ type Recorder interface {
 	// "log" or "upgrade" for a stream, and empty for a short request.
 	Begin(cluster, kind string)
 	End(kind string, r *Record)
-	// Denied records a request that admission refused.
-	Denied(r *http.Request, d admission.Denial)
+	// Denied records a request that access control refused.
+	Denied(r *http.Request, d accesscontrol.Denial)
 }
 
 // observer passes a listener's requests to its [Recorder] and its [Tracing].
 type observer struct{ *Options }
 
-func (o observer) Denied(r *http.Request, d admission.Denial) { o.Recorder.Denied(r, d) }
+func (o observer) Denied(r *http.Request, d accesscontrol.Denial) { o.Recorder.Denied(r, d) }
 
-func (o observer) Begin(r *admission.Request) {
+func (o observer) Begin(r *accesscontrol.Request) {
 	o.Recorder.Begin(r.Cluster.Name, r.StreamKind())
 	if o.Tracing != nil {
 		r.Tracer = o.Tracing.begin(o.Listener, r)
@@ -62,7 +62,7 @@ func (o observer) Begin(r *admission.Request) {
 
 var records = sync.Pool{New: func() any { return new(Record) }}
 
-func (o observer) End(r *admission.Request) {
+func (o observer) End(r *accesscontrol.Request) {
 	if s, ok := r.Tracer.(*spans); ok {
 		s.end()
 	}

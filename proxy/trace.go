@@ -11,9 +11,9 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -31,7 +31,7 @@ type Tracing struct {
 // spans has the spans of one request.
 type spans struct {
 	*Tracing
-	r       *admission.Request
+	r       *accesscontrol.Request
 	request trace.Span
 	attempt trace.Span // the span of the current attempt, if any
 }
@@ -76,7 +76,7 @@ const maxText = 63
 const maxTracestate = 512
 
 // begin begins the span of the request.
-func (t *Tracing) begin(listener string, r *admission.Request) *spans {
+func (t *Tracing) begin(listener string, r *accesscontrol.Request) *spans {
 	ctx := r.HTTP.Context()
 	if t.Propagator != nil {
 		ctx = t.Propagator.Extract(ctx, traceFields(r.HTTP.Header))
@@ -103,7 +103,7 @@ func (t *Tracing) begin(listener string, r *admission.Request) *spans {
 }
 
 // appendTargetAttributes appends the request's verb, group, resource, subresource and namespace.
-func appendTargetAttributes(r *admission.Request, attrs []attribute.KeyValue) []attribute.KeyValue {
+func appendTargetAttributes(r *accesscontrol.Request, attrs []attribute.KeyValue) []attribute.KeyValue {
 	if !r.Target.IsResource {
 		return attrs
 	}
@@ -120,7 +120,7 @@ func appendTargetAttributes(r *admission.Request, attrs []attribute.KeyValue) []
 
 // spanName returns the name of a request's spans. It has only a few possible values, whatever
 // clients send.
-func spanName(r *admission.Request) string {
+func spanName(r *accesscontrol.Request) string {
 	method := knownMethod(r.HTTP.Method)
 	if method == otherMethod {
 		method = "HTTP"

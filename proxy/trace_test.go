@@ -16,17 +16,17 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // traced is an admitted request for a path.
-func traced(method, path string) *admission.Request {
+func traced(method, path string) *accesscontrol.Request {
 	r := httptest.NewRequest(method, "/", nil)
 	r.URL.Path = path
-	return &admission.Request{
+	return &accesscontrol.Request{
 		HTTP: r, Start: time.Now(), AuditID: "00000000-0000-0000-0000-000000000000",
 		Cluster: &forward.Cluster{Name: "test", Groups: apigroups.New()}, Target: target.Parse(method, path, "")}
 }
@@ -37,7 +37,7 @@ func observing(t *Tracing) observer {
 }
 
 // follow takes a request from its beginning through one attempt to its end.
-func follow(o observer, r *admission.Request) {
+func follow(o observer, r *accesscontrol.Request) {
 	o.Begin(r)
 	if r.Tracer != nil {
 		r.Tracer.Attempt(tracedUpstream, r.HTTP.Header)
@@ -173,6 +173,6 @@ func TestAPropagatorReadsAndWritesTheFieldsOfARequest(t *testing.T) {
 // discard is a Recorder that keeps nothing.
 type discard struct{}
 
-func (discard) Begin(string, string)                   {}
-func (discard) End(string, *Record)                    {}
-func (discard) Denied(*http.Request, admission.Denial) {}
+func (discard) Begin(string, string)                       {}
+func (discard) End(string, *Record)                        {}
+func (discard) Denied(*http.Request, accesscontrol.Denial) {}

@@ -14,18 +14,18 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/openwork"
+	"github.com/kuberelay/kuberelay/internal/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -55,7 +55,7 @@ type Options struct {
 	Directory string
 	// Rest enables idle mode, and pauses periodic work while no client uses the cluster. If it is nil, the
 	// cluster never enters idle mode. The next three fields belong with it.
-	Rest *resting.Gate
+	Rest *idle.Gate
 	// InUse reports whether the cluster has requests or streams.
 	InUse func() bool
 	// Key is the clients' [balancer.Request.Key]. It selects the server that gets keep-alive requests in idle mode.

@@ -12,9 +12,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 func TestAServerThatFailsAndComesBack(t *testing.T) {

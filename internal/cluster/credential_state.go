@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // AuthorityExpiry returns the dates of the kubeconfig's CA, which are zero if the system's CAs are used.

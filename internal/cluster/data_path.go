@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/share"
 	"github.com/kuberelay/kuberelay/proxy/stream"

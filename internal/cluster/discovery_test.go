@@ -13,7 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 

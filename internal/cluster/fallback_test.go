@@ -10,8 +10,8 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"

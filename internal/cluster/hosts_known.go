@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )

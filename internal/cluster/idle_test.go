@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
@@ -18,7 +18,7 @@ import (
 // test/sim tests the timing of idle mode.
 
 func withIdleMode(o *Options) {
-	o.Rest, o.InUse, o.Personal = new(resting.Gate), func() bool { return false }, true
+	o.Rest, o.InUse, o.Personal = new(idle.Gate), func() bool { return false }, true
 }
 
 func TestIdleModeKeepsAConnectionUntilTheCredentialIsRefused(t *testing.T) {

@@ -14,12 +14,12 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/testread"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 

@@ -12,10 +12,10 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 )
 
 // openPassthrough opens a TLS connection to localhost:443 through a passthrough listener.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 )
 
 // Package verify decides when kuberelay serve probes without its credential. The health checks and the balancer then

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 )
 
 // pingWait is how long a server has to respond to an HTTP/2 ping when a probe cannot connect.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 

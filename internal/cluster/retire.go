@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // class returns the balancer's class for a health state. A server that refuses the probe's

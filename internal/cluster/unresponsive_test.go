@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 func TestAClusterMovesTheWatchesOfAFrozenServer(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 )
 
 // recentUse is how long a server counts as used after it has responded to a request.
@@ -24,11 +24,11 @@ const wakeTime = time.Second
 // usage tracks whether clients use a cluster and its servers. It controls idle mode: see idle.go.
 type usage struct {
 	cluster           *Cluster
-	gate              *resting.Gate // nil if idle mode is disabled
-	inUse             func() bool   // see [Options.InUse]
-	key               string        // see [Options.Key]
-	followsKubeconfig bool          // see [Options.followsKubeconfig]
-	rarelyProbed      bool          // see [Options.RarelyProbed]
+	gate              *idle.Gate  // nil if idle mode is disabled
+	inUse             func() bool // see [Options.InUse]
+	key               string      // see [Options.Key]
+	followsKubeconfig bool        // see [Options.followsKubeconfig]
+	rarelyProbed      bool        // see [Options.RarelyProbed]
 
 	used  atomic.Bool                  // a request has begun since the last check
 	stale atomic.Bool                  // idle mode has ended, and no attempt has begun since

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
+	"github.com/kuberelay/kuberelay/internal/cluster/openwork"
+	"github.com/kuberelay/kuberelay/internal/cluster/testread"
 )
 
 // This file shows the cluster and its members to the test reads, and to the mover of open work.

@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/peering"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 

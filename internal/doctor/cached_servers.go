@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
 )
 
 // useCacheOf makes the doctor read the discovery cache that kuberelay serve keeps for a configuration.

@@ -14,10 +14,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 

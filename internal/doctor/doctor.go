@@ -14,9 +14,9 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
-	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/status/readiness"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )

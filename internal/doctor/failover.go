@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )

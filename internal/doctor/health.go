@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 )
 
 // A server's health and identity are judged by the packages health and verify, as in the daemon.

@@ -8,7 +8,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

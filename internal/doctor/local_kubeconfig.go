@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
 // localKubeconfig reports what keeps local users from working with their kubeconfig.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 )
 
 func TestUsersBeyondTheLastReviewDoNotCountAsDenied(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	own "github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	own "github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 func TestARefusalByKuberelayIsQuoted(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 

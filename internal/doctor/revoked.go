@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // RevocationsOfClient returns the revocations in a status that refuse any credential of a client of cfg. The
@@ -27,22 +27,22 @@ func RevocationsOfClient(ctx context.Context, cfg *config.Configuration, status 
 	access.RevokedPeople.ResolveUsers(DefaultTimeout, func() {})
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
-	return admission.RevocationsOfName(ctx, access, client, ""), nil
+	return accesscontrol.RevocationsOfName(ctx, access, client, ""), nil
 }
 
 // revocationsOfIdentities returns the revocations in a status that refuse any of the identities.
 func revocationsOfIdentities(clients *identify.Directory, status []admin.ClientStatus, all []identify.Identity) (names []string) {
 	access := accessOf(clients, status)
 	for _, id := range all {
-		names = slices.Concat(names, admission.Revocations(access, &id, time.Now()), access.Renamed[id.Name()])
+		names = slices.Concat(names, accesscontrol.Revocations(access, &id, time.Now()), access.Renamed[id.Name()])
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
 // accessOf rebuilds the revocations of a running process, so that the listeners' own check can be applied.
-func accessOf(clients *identify.Directory, status []admin.ClientStatus) *admission.Access {
-	a := &admission.Access{
+func accessOf(clients *identify.Directory, status []admin.ClientStatus) *accesscontrol.Access {
+	a := &accesscontrol.Access{
 		Directory: clients, Revoked: make(map[string]time.Time),
 		Records: make(map[string]revocable.Record), Renamed: make(map[string][]string),
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

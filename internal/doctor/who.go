@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 )
 
 // Who describes a cluster and the users that credentials authenticate as there.

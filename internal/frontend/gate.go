@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 const (
@@ -121,7 +121,7 @@ func writeStatus(w io.Writer, status metav1.Status) {
 	status.Message = "kuberelay: " + status.Message
 	body, _ := json.Marshal(status) // strings and a number
 	warning := http.Header{}
-	answer.Warn(warning, status.Message)
+	localreply.Warn(warning, status.Message)
 	fmt.Fprintf(w, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\nWarning: %s\r\n\r\n%s",
 		status.Code, http.StatusText(int(status.Code)), len(body), warning.Get("Warning"), body)
 }

@@ -26,9 +26,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/proxyheader"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 )
 
 // Options are what a [Listener] is built from, besides its configuration.

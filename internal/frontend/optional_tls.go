@@ -13,8 +13,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/rawio"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // OptionalTLS makes a single listener serve TLS beside plain HTTP, on the same sockets. With TLS, a client knows that
@@ -42,7 +42,7 @@ func (o *OptionalTLS) config() *tls.Config {
 // returns false.
 func (o *OptionalTLS) admit(w http.ResponseWriter, r *http.Request) bool {
 	if hasCertificate(r) || !slices.Equal(r.Header["Authorization"], []string{"Bearer " + o.Token}) {
-		answer.Forbidden("OtherCredential", o.Refusal).To(r).Write(w, answer.AuditID(r))
+		localreply.Forbidden("OtherCredential", o.Refusal).To(r).Write(w, localreply.AuditID(r))
 		return false
 	}
 	delete(r.Header, "Authorization")

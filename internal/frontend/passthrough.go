@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 )
 
 // Passing returns the [Service] of a passthrough listener. Its handler serves the HTTP connections that were

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/proxy/passthrough"
 )
 
 // Service is what is served at an address. It is immutable. All fields are required,

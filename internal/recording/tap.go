@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/errorstream"
+	"github.com/kuberelay/kuberelay/proxy/errorstream"
 )
 
 // Tap intercepts an exec session's connection. It forwards data only after passing it to the recording.

@@ -6,7 +6,7 @@
 // reaches it directly, the peer connects to it and copies bytes both ways. The caller's TLS connection to
 // the API server runs inside this tunnel, so the peer can neither read nor forge a request or a response.
 //
-// Package internal/daemon/cluster decides when a route through a peer is used.
+// Package internal/cluster decides when a route through a peer is used.
 //
 // # Limits
 //

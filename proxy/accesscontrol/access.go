@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"slices"
@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // Access says who may call shared listeners, and what they may do. An Access is one immutable

@@ -1,11 +1,11 @@
-package admission
+package accesscontrol
 
 import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // GrantName identifies an on-request grant of one client or person. Such a grant takes effect only

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"errors"
@@ -11,11 +11,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // audit writes the only audit event of a request that is not forwarded and changes nothing, such as a list of
@@ -24,7 +24,7 @@ import (
 //
 // It returns false if the event could not be written and the log blocks reads. In that case the client has been
 // sent an error.
-func (in *incoming) audit(a answer.Status) bool {
+func (in *incoming) audit(a localreply.Status) bool {
 	e := in.event(a)
 	log := in.listener.Shared.Access.Load().Audit // not the log of in.access, which a reload may have closed
 	err := log.Write(&e)
@@ -33,7 +33,7 @@ func (in *incoming) audit(a answer.Status) bool {
 		return true
 	}
 	if log.BlocksReads() {
-		answer.Audit().To(in.r).Write(in.w, in.auditID)
+		localreply.Audit().To(in.r).Write(in.w, in.auditID)
 		return false
 	}
 	if in.r.URL.Path == CredentialPath {
@@ -53,7 +53,7 @@ func (in *incoming) logUnauditedToken() {
 }
 
 // event returns the audit event of a request that is not forwarded.
-func (in *incoming) event(a answer.Status) audit.Event {
+func (in *incoming) event(a localreply.Status) audit.Event {
 	e := audit.Event{
 		Stage: audit.StageResponseComplete, AuditID: in.auditID, RequestURI: in.r.RequestURI,
 		SourceIP: peerIP(in.r), ForwardedFor: in.r.Header["X-Forwarded-For"], UserAgent: in.r.UserAgent(),
@@ -106,7 +106,7 @@ func (s shared) auditReceived() *forward.Failure {
 	}
 	e := s.event(audit.StageRequestReceived)
 	if err := log.Write(&e); err != nil {
-		return &forward.Failure{Answer: answer.Audit(), Cause: errAudit, Refused: forward.RefusedAudit}
+		return &forward.Failure{Answer: localreply.Audit(), Cause: errAudit, Refused: forward.RefusedAudit}
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 // The keys of the annotations in audit events. The first two are defined by Kubernetes. The
 // comments become the list in docs/audit.md: run go generate ./config after a change.

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"errors"
@@ -7,13 +7,13 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // appendForbid appends the decision and the reason of a request that is denied with the response a.
-func appendForbid(to []audit.Annotation, a answer.Status) []audit.Annotation {
+func appendForbid(to []audit.Annotation, a localreply.Status) []audit.Annotation {
 	return append(to,
 		audit.Annotation{Key: annotationDecision, Value: "forbid"},
 		audit.Annotation{Key: annotationReason, Value: string(a.Cause) + ": " + a.Message})
@@ -38,7 +38,7 @@ func (s shared) appendDecision(to []audit.Annotation) []audit.Annotation {
 //
 // A stream that has begun, or a write that may have been processed, is not denied when its client loses
 // access. Otherwise the log would hide what the client has done.
-func (s shared) denial() (_ answer.Status, denied bool) {
+func (s shared) denial() (_ localreply.Status, denied bool) {
 	if f := s.reviewFailure; f != nil && f.Refused == forward.RefusedPolicy {
 		return f.Answer, true
 	}
@@ -46,9 +46,9 @@ func (s shared) denial() (_ answer.Status, denied bool) {
 	ended, ok := errors.AsType[*flight.EndedError](f.Cause)
 	maybeProcessed := f.Answer.Code == http.StatusBadGateway
 	if !ok || maybeProcessed || !deniesPermission(ended.Reason) {
-		return answer.Status{}, false
+		return localreply.Status{}, false
 	}
-	return answer.Ended(ended), true
+	return localreply.Ended(ended), true
 }
 
 // deniesPermission reports whether a request was ended because its client may no longer make it.

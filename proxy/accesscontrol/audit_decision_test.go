@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"context"
@@ -17,10 +17,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 const unsafeDeletion = "?ignoreStoreReadErrorWithClusterBreakingPotential=true"
@@ -79,8 +79,8 @@ func TestTheLastEventSaysWhetherPermissionWasDenied(t *testing.T) {
 		{"a deletion is unsafe", "DELETE", testdaemon.Pods + "/p" + unsafeDeletion, "", byPolicy, "Policy"},
 		{"a body cancels the dry run", "DELETE", applied + "c?dryRun=All", "{}", byPolicy, "Policy"},
 		{"namespaces are watched with POST", "POST", "/api/v1/watch/namespaces", "", byPolicy, "Policy"},
-		{"no grant can be requested", "POST", admission.GrantsPath, `{"reason":"x"}`, "403 forbid Grant: ", ""},
-		{"the client is no approver", "POST", admission.ApprovalsPath, `{"request":"1"}`, "403 forbid Grant: ", ""},
+		{"no grant can be requested", "POST", accesscontrol.GrantsPath, `{"reason":"x"}`, "403 forbid Grant: ", ""},
+		{"the client is no approver", "POST", accesscontrol.ApprovalsPath, `{"request":"1"}`, "403 forbid Grant: ", ""},
 
 		{"a checked write passes", "PUT", applied + "old", "{}", "200 allow rule 2", ""},
 		{"the cluster forbids a read", "GET", testdaemon.Pods + "/rbac", "", "403 allow rule 0", ""},
@@ -183,13 +183,13 @@ func TestADenialIsAuditedEvenIfItsClientHasLeft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var current atomic.Pointer[admission.Access]
-	current.Store(accessFor(t, testdaemon.Anonymous{}, func(a *admission.Access, g *admission.Grant) {
+	var current atomic.Pointer[accesscontrol.Access]
+	current.Store(accessFor(t, testdaemon.Anonymous{}, func(a *accesscontrol.Access, g *accesscontrol.Grant) {
 		a.Audit = log
 		g.Policy = mayDelete
 		g.Cluster = testdaemon.ClusterAt(t, readHead)
 	}))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &noted{}, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})

@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"maps"
@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // This file keeps a refused client that retries in a loop from filling the audit log's disk, which would
@@ -55,7 +55,7 @@ type refusalCounts struct {
 func CountRefusals(a *Access, counts *Counts) { a.refusals = &counts.refusals }
 
 // auditRefusal writes the event of a refused request, or counts the request for a shared event.
-func (in *incoming) auditRefusal(reason string, a answer.Status) {
+func (in *incoming) auditRefusal(reason string, a localreply.Status) {
 	if counts := in.access.refusals; counts != nil && !in.charged {
 		surplus, evicted := counts.add(in.refusalSource(reason, a), time.Now())
 		if evicted != nil {
@@ -70,14 +70,14 @@ func (in *incoming) auditRefusal(reason string, a answer.Status) {
 }
 
 // auditSurplus counts a refused request for a shared event. It returns how many requests share that event so far.
-func (in *incoming) auditSurplus(s *Surplus, a answer.Status) int {
+func (in *incoming) auditSurplus(s *Surplus, a localreply.Status) int {
 	shared := in.listener.Shared
 	return s.add(func() audit.Event { return in.event(a) }, func(e *audit.Event) {
 		_ = shared.Access.Load().Audit.Write(e) // the log counts and reports errors itself
 	})
 }
 
-func (in *incoming) refusalSource(reason string, a answer.Status) refusalSource {
+func (in *incoming) refusalSource(reason string, a localreply.Status) refusalSource {
 	s := refusalSource{listener: in.listener.Name, address: peerIP(in.r), reason: reason, cause: string(a.Cause)}
 	if in.peer != nil && in.peer.UIDKnown {
 		s.uid = in.peer.UID

@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"net/http"
@@ -10,8 +10,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // A reload replaces and closes the audit log while a request is refused: the event is
@@ -25,13 +25,13 @@ func TestARefusalDuringAReloadIsAudited(t *testing.T) {
 		}
 		return l
 	}
-	var current atomic.Pointer[admission.Access]
+	var current atomic.Pointer[accesscontrol.Access]
 	var with withheld
 	before, after := accessFor(t, &with, nil), accessFor(t, &with, nil)
 	before.Audit, after.Audit = open("before"), open("after")
 	defer after.Audit.Close()
 	current.Store(before)
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &noted{}, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer {
 			current.Store(after)

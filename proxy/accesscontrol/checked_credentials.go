@@ -1,10 +1,10 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
 
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // CheckedCredentials are credentials that the host checks against their cluster.

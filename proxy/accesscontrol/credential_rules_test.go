@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/source"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -118,7 +118,7 @@ func TestAMissingCredentialOfAGrantCountsAsALostResponseIfAnAttemptMayHaveBeenPr
 		for _, maybeProcessed := range []bool{false, true} {
 			_, r := admitWith(t, Terms{KubeconfigUser: kubeconfigUser})
 			f := r.Sender.NoCredential(errors.New("the plugin has failed"), maybeProcessed)
-			if lost := f.Answer.Cause == answer.CauseLost; lost != maybeProcessed {
+			if lost := f.Answer.Cause == localreply.CauseLost; lost != maybeProcessed {
 				t.Errorf("the kubeconfig's user: %t, may have been processed: %t: %+v", kubeconfigUser, maybeProcessed, f.Answer)
 			}
 		}

@@ -1,4 +1,4 @@
-// Package admission decides whether a request may go to a cluster, and as whom. The result is
+// Package accesscontrol decides whether a request may go to a cluster, and as whom. The result is
 // either a [Request] to forward, or a response to the client.
 //
 // There are two kinds of [Listener], which have separate rules.
@@ -13,4 +13,4 @@
 //     policy. Each request leaves audit events, and is ended when a later Access no longer
 //     allows it. The listener serves some paths itself (endpoint*.go), and corrects the
 //     cluster's responses about a client's permissions (review*.go).
-package admission
+package accesscontrol

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"encoding/json"
@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // This file has the helpers that kuberelay's own endpoints share.
@@ -27,7 +27,7 @@ const maxGrantRequest = 4 << 10
 func (in *incoming) admit(usage string) (*Client, bool) {
 	if in.r.Method != http.MethodPost && in.r.Method != http.MethodGet {
 		in.w.Header().Set("Allow", "GET, POST")
-		in.deny(admin.DeniedMethod, answer.Status{
+		in.deny(admin.DeniedMethod, localreply.Status{
 			Code: http.StatusMethodNotAllowed, Reason: metav1.StatusReasonMethodNotAllowed, Cause: "Method", Message: usage,
 		})
 		return nil, false
@@ -37,7 +37,7 @@ func (in *incoming) admit(usage string) (*Client, bool) {
 		return nil, false
 	}
 	if err := client.Limiter.Admit(limit.Short); err != nil {
-		in.deny(admin.DeniedLimit, answer.Limit(err))
+		in.deny(admin.DeniedLimit, localreply.Limit(err))
 		return nil, false
 	}
 	return client, true
@@ -46,7 +46,7 @@ func (in *incoming) admit(usage string) (*Client, bool) {
 // auditAndReply writes the audit event of a request that has taken effect, and sends the response.
 func (in *incoming) auditAndReply(state any, annotations ...audit.Annotation) {
 	in.annotations = append(in.annotations, annotations...)
-	e := in.event(answer.Status{Code: http.StatusOK})
+	e := in.event(localreply.Status{Code: http.StatusOK})
 	// The log reports errors; a request that grants permissions has already been audited.
 	_ = in.listener.Shared.Access.Load().Audit.Write(&e)
 	in.reply(state)
@@ -57,7 +57,7 @@ const grantRequestTimeout = 5 * time.Second
 
 // decodeBody decodes the body of an access request or an approval. typed points to the fields that a
 // person has typed, from which decodeBody removes any secrets.
-func (in *incoming) decodeBody(into any, typed ...*string) *answer.Status {
+func (in *incoming) decodeBody(into any, typed ...*string) *localreply.Status {
 	// The deadline is cleared at the end of the body.
 	_ = http.NewResponseController(in.w).SetReadDeadline(time.Now().Add(grantRequestTimeout))
 	d := json.NewDecoder(http.MaxBytesReader(in.w, in.r.Body, maxGrantRequest))
@@ -69,7 +69,7 @@ func (in *incoming) decodeBody(into any, typed ...*string) *answer.Status {
 		}
 		return nil
 	}
-	a := answer.BadRequest("the request is invalid: " + in.access.Directory.Scrub(err.Error()))
+	a := localreply.BadRequest("the request is invalid: " + in.access.Directory.Scrub(err.Error()))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		a.Code = http.StatusRequestEntityTooLarge
 		a.Reason = metav1.StatusReasonRequestEntityTooLarge
@@ -86,7 +86,7 @@ func (in *incoming) auditBeforeEffect() bool {
 	if !log.Blocks() {
 		return true
 	}
-	e := in.event(answer.Status{})
+	e := in.event(localreply.Status{})
 	e.Stage = audit.StageRequestReceived
 	return log.Write(&e) == nil
 }
@@ -95,14 +95,14 @@ func (in *incoming) auditBeforeEffect() bool {
 func (in *incoming) reply(document any) {
 	body, err := json.Marshal(document)
 	if err != nil { // structs of strings, numbers and times always marshal
-		answer.BadRequest("the response cannot be encoded").Write(in.w, in.auditID)
+		localreply.BadRequest("the response cannot be encoded").Write(in.w, in.auditID)
 		return
 	}
 	h := in.w.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Length", strconv.Itoa(len(body)))
-	h.Set(answer.AuditIDHeader, in.auditID)
+	h.Set(localreply.AuditIDHeader, in.auditID)
 	in.w.WriteHeader(http.StatusOK)
 	_, _ = in.w.Write(body) // the client may have left
 }

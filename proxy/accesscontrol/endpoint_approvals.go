@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // ApprovalsPath is the endpoint at which an approver decides on other clients' access requests. A GET
@@ -82,7 +82,7 @@ func (in *incoming) approvals() {
 	}
 	defer client.Limiter.Done(limit.Short)
 	if in.r.Method == http.MethodGet {
-		if in.audit(answer.Status{Code: http.StatusOK}) {
+		if in.audit(localreply.Status{Code: http.StatusOK}) {
 			in.reply(requestListOf(approving.Requests(in.identity)))
 		}
 		return
@@ -104,7 +104,7 @@ func (in *incoming) approvals() {
 		{Key: annotationOperation + "-reason", Value: asked.Reason},
 	}
 	if !asked.Deny && !in.auditBeforeEffect() {
-		answer.Audit().Write(in.w, in.auditID)
+		localreply.Audit().Write(in.w, in.auditID)
 		return
 	}
 	state, err := approving.Decide(in.r.Context(), in.identity, asked)

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // GrantsPath is the endpoint at which a client requests grants. A GET lists the grants that the
@@ -80,7 +80,7 @@ func (in *incoming) grants(escaped string) {
 		return
 	}
 	if in.r.Method == http.MethodGet {
-		if in.audit(answer.Status{Code: http.StatusOK}) {
+		if in.audit(localreply.Status{Code: http.StatusOK}) {
 			in.reply(GrantList{append([]GrantState{}, granting.Grants(client.Name, in.cluster)...)})
 		}
 		return
@@ -96,7 +96,7 @@ func (in *incoming) grants(escaped string) {
 		{Key: annotationGrantReason, Value: asked.Reason},
 	}
 	if !asked.End && !in.auditBeforeEffect() { // giving up permissions does not depend on the audit log
-		answer.Audit().Write(in.w, in.auditID)
+		localreply.Audit().Write(in.w, in.auditID)
 		return
 	}
 	state, err := granting.RequestGrant(in.r.Context(), client.Name, in.cluster, asked)
@@ -107,8 +107,8 @@ func (in *incoming) grants(escaped string) {
 	in.auditAndReply(state, audit.Annotation{Key: annotationGrantRequest, Value: state.Request})
 }
 
-func grantErrorStatus(err error) answer.Status {
-	a := answer.Status{
+func grantErrorStatus(err error) localreply.Status {
+	a := localreply.Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Grant", Message: err.Error(),
 	}
 	if refused, ok := errors.AsType[*GrantError](err); ok {

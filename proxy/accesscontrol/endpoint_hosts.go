@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // isHostsRequest reports whether a request belongs to the protocol of package hosts.
@@ -53,7 +53,7 @@ func (in *incoming) serveHosts(escaped string) {
 	switch path {
 	case hosts.Path:
 		if stream := in.r.Header.Get(hosts.StreamHeader); stream != "" && in.deniesStream(client, stream) {
-			in.deny(admin.DeniedForbidden, answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage))
+			in.deny(admin.DeniedForbidden, localreply.Forbidden(hosts.DeniedCause, hosts.DeniedMessage))
 			return
 		}
 		in.reply(shared.List())
@@ -76,7 +76,7 @@ func (in *incoming) serveHosts(escaped string) {
 			return
 		}
 		body, _ := json.Marshal(report) // strings always marshal
-		answer.Status{Code: http.StatusServiceUnavailable, Document: body}.Write(in.w, in.auditID)
+		localreply.Status{Code: http.StatusServiceUnavailable, Document: body}.Write(in.w, in.auditID)
 	}
 }
 
@@ -88,7 +88,7 @@ func (in *incoming) admitProbe(accepted identify.Accepted) (*Client, bool) {
 		return nil, false
 	}
 	if err := client.Limiter.Probe(); err != nil {
-		in.denyOverLimit(client, answer.Limit(err))
+		in.denyOverLimit(client, localreply.Limit(err))
 		return nil, false
 	}
 	return client, true
@@ -117,7 +117,7 @@ var _ listedGroups = (*apigroups.Table)(nil)
 // aggregatedGroups serves [hosts.GroupsPath]. A client takes a 404 as final until its next periodic
 // refresh, so a host that has just started waits for the list.
 func (in *incoming) aggregatedGroups(client *Client, cluster string) {
-	notFound := answer.Status{
+	notFound := localreply.Status{
 		Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Path",
 		Message: "the client may not use this cluster, or this host cannot list its APIServices",
 	}
@@ -128,8 +128,8 @@ func (in *incoming) aggregatedGroups(client *Client, cluster string) {
 	}
 	if table, ok := on.Groups.(listedGroups); ok {
 		if !table.AwaitAPIServices(in.r.Context()) {
-			answer.Status{
-				Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout, Cause: answer.CauseTimeout,
+			localreply.Status{
+				Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout, Cause: localreply.CauseTimeout,
 				Message: "this host has not read the cluster's APIServices yet",
 			}.Write(in.w, in.auditID)
 			return

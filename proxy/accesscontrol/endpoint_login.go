@@ -1,11 +1,11 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // Enrolling provides the data from which "kuberelay login URL" builds a person's kubeconfig.
@@ -30,7 +30,7 @@ func (in *incoming) enroll(escaped string) {
 		in.reply(enrolling.Logins())
 		return
 	}
-	if _, ok := in.identifyForAllClusters(in.accepted()); !ok || !in.audit(answer.Status{Code: http.StatusOK}) {
+	if _, ok := in.identifyForAllClusters(in.accepted()); !ok || !in.audit(localreply.Status{Code: http.StatusOK}) {
 		return
 	}
 	usable := slices.DeleteFunc(enrolling.Clusters(), func(c hosts.Cluster) bool { return !in.mayUse(c.Name) })

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // CredentialPath is the endpoint that responds to a POST with a [MintedToken]. The command "kuberelay
@@ -38,21 +38,21 @@ func (in *incoming) mint() {
 	shared := in.listener.Shared
 	switch {
 	case shared.Mint == nil || in.peer == nil || !in.peer.Unix:
-		in.deny(admin.DeniedBadPath, answer.Status{
+		in.deny(admin.DeniedBadPath, localreply.Status{
 			Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Path",
 			Message: "tokens are issued on Unix sockets that authenticate clients by uid",
 		})
 		return
 	case in.r.Method != http.MethodPost:
 		in.w.Header().Set("Allow", http.MethodPost)
-		in.deny(admin.DeniedMethod, answer.Status{
+		in.deny(admin.DeniedMethod, localreply.Status{
 			Code: http.StatusMethodNotAllowed, Reason: metav1.StatusReasonMethodNotAllowed, Cause: "Method",
 			Message: "use POST to get a token",
 		})
 		return
 	}
 	if !in.accepted().Has(identify.UID) {
-		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(errNoUID))
+		in.deny(admin.DeniedUnauthenticated, localreply.Unauthenticated(errNoUID))
 		return
 	}
 	client, ok := in.identifyForAllClusters(byUID)
@@ -60,17 +60,17 @@ func (in *incoming) mint() {
 		return
 	}
 	if err := client.Limiter.Admit(limit.Short); err != nil {
-		in.deny(admin.DeniedLimit, answer.Limit(err))
+		in.deny(admin.DeniedLimit, localreply.Limit(err))
 		return
 	}
 	defer client.Limiter.Done(limit.Short)
 	uid, known := in.identity.UID()
 	if !known { // a token is bound to one uid
-		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(errNoUID))
+		in.deny(admin.DeniedUnauthenticated, localreply.Unauthenticated(errNoUID))
 		return
 	}
 	token, expires := shared.Mint(client.Name, uid)
-	if in.audit(answer.Status{Code: http.StatusOK}) {
+	if in.audit(localreply.Status{Code: http.StatusOK}) {
 		in.reply(MintedToken{Token: token, ExpirationTimestamp: expires.UTC(), Client: client.Name})
 	}
 }

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"encoding/json"
@@ -10,15 +10,15 @@ import (
 	"go.uber.org/zap"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // ForbiddenImpersonation is the response when the cluster does not let the grant's credential
 // impersonate the client's user. It keeps the cluster's 403, because neither a retry nor another host
 // helps.
-var ForbiddenImpersonation = answer.Status{
-	Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: answer.CauseCredential,
+var ForbiddenImpersonation = localreply.Status{
+	Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: localreply.CauseCredential,
 	Message: "the cluster does not let kuberelay impersonate you, which is not your fault: ask kuberelay's operator to apply its roles",
 }
 

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -7,13 +7,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // IgnoredImpersonation is the response when the cluster ignores impersonation headers. It is a 503
 // because the client is not at fault, and another host may reach the cluster in another way.
-var IgnoredImpersonation = answer.Status{
+var IgnoredImpersonation = localreply.Status{
 	Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Impersonation",
 	Message: "the cluster ignores impersonation, so the request would not be made as your user; ask an administrator to run kuberelay doctor",
 }

@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"bufio"
@@ -21,10 +21,10 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // vanishing are credentials that are available a number of times. The error after that
@@ -64,7 +64,7 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var (
-				current  atomic.Pointer[admission.Access]
+				current  atomic.Pointer[accesscontrol.Access]
 				recorder noted
 				with     vanishing
 				noHold   atomic.Int64
@@ -78,8 +78,8 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 			defer log.Close()
 			cluster := testdaemon.ClusterAt(t, readHead) // and breaks off then
 			cluster.Hooks.NoUpstream = func() { noHold.Add(1) }
-			current.Store(accessFor(t, &with, func(a *admission.Access, g *admission.Grant) { g.Cluster, a.Audit = cluster, log }))
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
+			current.Store(accessFor(t, &with, func(a *accesscontrol.Access, g *accesscontrol.Grant) { g.Cluster, a.Audit = cluster, log }))
+			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
 				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 			}})
@@ -156,7 +156,7 @@ func (r *renewed) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 // the client gets no answer.
 func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	t.Parallel()
-	var current atomic.Pointer[admission.Access]
+	var current atomic.Pointer[accesscontrol.Access]
 	var recorder noted
 	var attempts atomic.Int32
 	cluster := testdaemon.ClusterAt(t, func(conn net.Conn) {
@@ -170,8 +170,8 @@ func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	cluster.Hooks.Outlook = func() (why string, wait, retry bool) { return "", false, true }
 	cluster.Pool.Configure(hold)
 	with := &renewed{refused: func() { cluster.Pool.Set(nil) }}
-	current.Store(accessFor(t, with, func(_ *admission.Access, g *admission.Grant) { g.Cluster = cluster }))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
+	current.Store(accessFor(t, with, func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.Cluster = cluster }))
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})

@@ -1,17 +1,17 @@
-package admission
+package accesscontrol
 
 import (
 	"net"
 	"net/http"
 	"sync/atomic"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
-// Listener has the admission rules of one listener. A reload creates a new Listener, while the
+// Listener has the access rules of one listener. A reload creates a new Listener, while the
 // streams of earlier ones continue. The exported fields correspond to those of proxy.Options.
 type Listener struct {
 	forward.Listener
@@ -44,11 +44,11 @@ type Observer interface {
 	// retain the request.
 	Begin(r *Request)
 	End(r *Request)
-	// Denied records a request that admission refused.
+	// Denied records a request that access control refused.
 	Denied(r *http.Request, d Denial)
 }
 
-// Denial describes a request that admission refused.
+// Denial describes a request that access control refused.
 type Denial struct {
 	Reason  string // one of admin's Denied constants
 	Code    int
@@ -58,7 +58,7 @@ type Denial struct {
 	Err     error  // the cause, for the operator only; often nil
 }
 
-// Admit runs the admission checks on a request. If it returns nil, it has sent the response.
+// Admit runs the access checks on a request. If it returns nil, it has sent the response.
 // Otherwise the caller has to forward the request, because only forwarding releases it.
 func (l *Listener) Admit(w http.ResponseWriter, r *http.Request) *Request {
 	if l.Shared != nil {

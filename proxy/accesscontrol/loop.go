@@ -1,11 +1,11 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // isLoop reports whether this kuberelay has already sent the request to the given cluster, which
@@ -17,6 +17,6 @@ func (in *incoming) denyLoop(on *forward.Cluster) bool {
 	if !isLoop(in.r, on) {
 		return false
 	}
-	in.deny(admin.DeniedLoop, answer.Loop())
+	in.deny(admin.DeniedLoop, localreply.Loop())
 	return true
 }

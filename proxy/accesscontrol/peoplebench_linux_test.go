@@ -1,6 +1,6 @@
 //go:build slow
 
-package admission_test
+package accesscontrol_test
 
 import (
 	"fmt"
@@ -18,10 +18,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // BenchmarkPeople is what a request costs, from the handler to the API server and back, when
@@ -85,7 +85,7 @@ func heap() int64 {
 
 // everybody returns a request of each of n people, and the handler of a listener that knows
 // them as the client dev, with its access rules.
-func everybody(b *testing.B, n int) ([]*http.Request, *proxy.Handler, *admission.Access) {
+func everybody(b *testing.B, n int) ([]*http.Request, *proxy.Handler, *accesscontrol.Access) {
 	b.Helper()
 	issuer := fakeissuer.Start(b)
 	caFile := filepath.Join(b.TempDir(), "ca.pem")
@@ -102,18 +102,18 @@ func everybody(b *testing.B, n int) ([]*http.Request, *proxy.Handler, *admission
 		b.Fatal(err)
 	}
 	cluster := testdaemon.ClusterAt(b, testdaemon.Canned("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"))
-	var access atomic.Pointer[admission.Access]
-	access.Store(accessFor(b, cluster.Credentials, func(a *admission.Access, g *admission.Grant) {
-		g.Cluster, g.People = cluster, &admission.PersonAs{
+	var access atomic.Pointer[accesscontrol.Access]
+	access.Store(accessFor(b, cluster.Credentials, func(a *accesscontrol.Access, g *accesscontrol.Grant) {
+		g.Cluster, g.People = cluster, &accesscontrol.PersonAs{
 			Template: &header.Template{User: header.User{User: header.PersonMark}, GroupPrefix: "corp:", AllowGroups: []string{"team-*"}}, Claim: "groups",
 		}
 		unlimited := limit.Config{}
-		team := &admission.Client{Name: "dev", Grants: map[string]*admission.Grant{"test": g}, Limiter: limit.New(unlimited), Seen: &admission.Seen{}, Surplus: &admission.Surplus{}}
-		team.People = admission.NewPeople(team, &admission.Counts{}, unlimited)
-		a.Directory, a.Clients = directory, map[string]*admission.Client{"dev": team}
+		team := &accesscontrol.Client{Name: "dev", Grants: map[string]*accesscontrol.Grant{"test": g}, Limiter: limit.New(unlimited), Seen: &accesscontrol.Seen{}, Surplus: &accesscontrol.Surplus{}}
+		team.People = accesscontrol.NewPeople(team, &accesscontrol.Counts{}, unlimited)
+		a.Directory, a.Clients = directory, map[string]*accesscontrol.Client{"dev": team}
 		a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.OIDC})
 	}))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, Shared: &admission.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, Shared: &accesscontrol.SharedOptions{
 		Access: &access, Cluster: "test", Hosts: []string{"example.com"}, Peer: func(*http.Request) *identify.Peer { return &identify.Peer{} },
 	}})
 	requests := make([]*http.Request, n)

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
@@ -14,9 +14,9 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 var devToken, devTokenSum = identify.NewToken()

@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"net/http"
@@ -13,9 +13,9 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // A client asks again and again for what it may not have. Beyond its burst the answer
@@ -31,15 +31,15 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 		"a path that is no request": {http.MethodGet, "/api/v1/watch", nil, 400},
 		"impersonation":             {http.MethodGet, "/version", func(r *http.Request) { r.Header.Set("Impersonate-User", "root") }, 403},
 		"no credential":             {http.MethodGet, "/version", nil, 503},
-		"a token":                   {http.MethodPost, admission.CredentialPath, func(r *http.Request) { r.Header.Del("Authorization") }, 200},
+		"a token":                   {http.MethodPost, accesscontrol.CredentialPath, func(r *http.Request) { r.Header.Del("Authorization") }, 200},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var (
-				current  atomic.Pointer[admission.Access]
+				current  atomic.Pointer[accesscontrol.Access]
 				recorder noted
 				with     withheld
 			)
-			current.Store(accessFor(t, &with, func(a *admission.Access, _ *admission.Grant) {
+			current.Store(accessFor(t, &with, func(a *accesscontrol.Access, _ *accesscontrol.Grant) {
 				directory, err := identify.NewDirectory([]identify.Client{{Name: "alice", Match: []identify.Match{
 					tokenMatch(gateToken), {UID: &uid},
 				}}}, identify.Options{})
@@ -50,7 +50,7 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 				a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.Bearer, identify.UID})
 				a.Clients["alice"].Limiter = limit.New(limit.Config{RequestsPerSecond: 0.001, Burst: 1})
 			}))
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
+			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
 				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Unix: true, UIDKnown: true, UID: uid} },
 				Mint: func(string, uint32) (string, time.Time) { return "minted", time.Now() },
@@ -107,10 +107,10 @@ func TestAReopenedStreamIsReportedEvenIfItIsDenied(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var current atomic.Pointer[admission.Access]
-	current.Store(accessFor(t, &withheld{}, func(_ *admission.Access, g *admission.Grant) { g.Policy = nothing }))
+	var current atomic.Pointer[accesscontrol.Access]
+	current.Store(accessFor(t, &withheld{}, func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.Policy = nothing }))
 	var reported []hosts.Stream
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &noted{}, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer:     func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 		Reopened: func(s hosts.Stream) { reported = append(reported, s) },

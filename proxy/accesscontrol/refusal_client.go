@@ -1,15 +1,15 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // namedIn returns a 403 with the client's name before its message, and any other response unchanged. A person
 // in several groups could not tell otherwise whose grant has applied. No other client is ever named. c may be nil.
-func (c *Client) namedIn(a answer.Status) answer.Status {
+func (c *Client) namedIn(a localreply.Status) localreply.Status {
 	if c == nil || a.Code != http.StatusForbidden || a.Document != nil || c.isOfRun() {
 		return a
 	}

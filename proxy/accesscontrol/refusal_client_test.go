@@ -1,6 +1,6 @@
 //go:build slow
 
-package admission_test
+package accesscontrol_test
 
 import (
 	"net/http"

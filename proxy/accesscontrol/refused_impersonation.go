@@ -1,18 +1,18 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // refusedImpersonation is the response to a client's own Impersonate-* headers, which were refused with err.
 // flags are those that restrict a command under kuberelay run.
-func refusedImpersonation(err error, asked http.Header, allowed *header.Allowed, flags string) answer.Status {
+func refusedImpersonation(err error, asked http.Header, allowed *header.Allowed, flags string) localreply.Status {
 	anyone := header.Allowed{Anyone: true}
 	if _, unsupported := anyone.Resolve(nil, asked); unsupported != nil && flags == "" {
-		return answer.UnsupportedImpersonation(err, allowed.Anyone)
+		return localreply.UnsupportedImpersonation(err, allowed.Anyone)
 	}
-	return answer.Impersonation(err, flags)
+	return localreply.Impersonation(err, flags)
 }

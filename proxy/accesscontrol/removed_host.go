@@ -1,11 +1,11 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 func (l *Listener) onRemovedHost() bool { return l.HostRemoved != nil && l.HostRemoved() }
@@ -13,7 +13,7 @@ func (l *Listener) onRemovedHost() bool { return l.HostRemoved != nil && l.HostR
 // respondAsRemoved is how a single listener of a removed host responds to every request.
 func (l *Listener) respondAsRemoved(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close") // a load balancer sends the next connection elsewhere
-	l.deny(w, r, admin.DeniedHostRemoved, answer.HostRemoved())
+	l.deny(w, r, admin.DeniedHostRemoved, localreply.HostRemoved())
 }
 
 // respondAsRemoved is how a shared listener of a removed host responds to every request. It still serves probes
@@ -24,5 +24,5 @@ func (in *incoming) respondAsRemoved(escaped string) {
 		in.serveHosts(escaped)
 		return
 	}
-	in.deny(admin.DeniedHostRemoved, answer.HostRemoved())
+	in.deny(admin.DeniedHostRemoved, localreply.HostRemoved())
 }

@@ -1,18 +1,18 @@
-package admission
+package accesscontrol
 
 import (
 	"sync"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // Registry tracks the requests in flight and their callers.
 type Registry = flight.Registry[*Caller]
 
-// Request is a request that has passed admission.
+// Request is a request that has passed access control.
 type Request struct {
 	forward.Request
 	// Caller identifies who makes the request. It is nil on a single listener.

@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"context"
@@ -12,15 +12,15 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // serveAlice passes a GET of alice's to a shared listener with the access.
-func serveAlice(ctx context.Context, o proxy.Options, access *admission.Access, target string) {
-	o.Listener, o.Registry, o.Shared = "shared", &admission.Registry{}, &admission.SharedOptions{
-		Access: new(atomic.Pointer[admission.Access]), Cluster: "test", Hosts: []string{"localhost"},
+func serveAlice(ctx context.Context, o proxy.Options, access *accesscontrol.Access, target string) {
+	o.Listener, o.Registry, o.Shared = "shared", &accesscontrol.Registry{}, &accesscontrol.SharedOptions{
+		Access: new(atomic.Pointer[accesscontrol.Access]), Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}
 	o.Shared.Access.Store(access)
@@ -31,7 +31,7 @@ func serveAlice(ctx context.Context, o proxy.Options, access *admission.Access, 
 
 func TestAPanicBeforeAWatchIsSentFreesItsClientsLimit(t *testing.T) {
 	var recorder noted
-	access := accessFor(t, &withheld{}, func(_ *admission.Access, g *admission.Grant) {
+	access := accessFor(t, &withheld{}, func(_ *accesscontrol.Access, g *accesscontrol.Grant) {
 		g.Cluster.Resume = func() bool { panic("a bug") }
 	})
 	defer func() {

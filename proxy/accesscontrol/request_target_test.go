@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"encoding/json"
@@ -13,18 +13,18 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Both kinds of listener refuse requests that are not for a path of the API server,
 // and say what is wrong with each.
 func TestBothKindsOfListenerRefuseTargetsThatAreNotPaths(t *testing.T) {
 	var recorder noted
-	var current atomic.Pointer[admission.Access]
+	var current atomic.Pointer[accesscontrol.Access]
 	current.Store(accessFor(t, &withheld{}, nil))
-	single := proxy.NewHandler(proxy.Options{Registry: &admission.Registry{}, Recorder: &recorder, APIPrefix: "/"})
-	shared := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
+	single := proxy.NewHandler(proxy.Options{Registry: &accesscontrol.Registry{}, Recorder: &recorder, APIPrefix: "/"})
+	shared := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Peer: func(*http.Request) *identify.Peer { return &identify.Peer{} },
 	}})
 	for _, c := range []struct {

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -10,11 +10,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
-// NeedsPayload reports whether the request is an access or rules review, whose body admission
+// NeedsPayload reports whether the request is an access or rules review, whose body access control
 // reads.
 func (s shared) NeedsPayload() bool {
 	return isAccessReview(&s.Caller.Request) || isRulesReview(&s.Caller.Request)
@@ -97,11 +97,11 @@ func (s shared) switchTo(c *Caller) {
 func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 	own, err := to.as(s.Caller.Access, &s.Caller.Identity)
 	if err != nil {
-		return nil, &forward.Failure{Answer: answer.Unauthenticated(err), Cause: err, Refused: forward.RefusedPolicy}
+		return nil, &forward.Failure{Answer: localreply.Unauthenticated(err), Cause: err, Refused: forward.RefusedPolicy}
 	}
 	as, err := s.Caller.Client.Allowed.Resolve(own, s.HTTP.Header)
 	if err != nil {
-		return nil, &forward.Failure{Answer: answer.Impersonation(err, to.Policy.Flags()), Cause: err, Refused: forward.RefusedPolicy}
+		return nil, &forward.Failure{Answer: localreply.Impersonation(err, to.Policy.Flags()), Cause: err, Refused: forward.RefusedPolicy}
 	}
 	if to.impersonationIgnored(as) {
 		return nil, ignoredImpersonation(whoami.ErrIgnored)

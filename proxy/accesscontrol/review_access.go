@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // Clients ask the cluster what they may do, for example for kubectl auth can-i and for the buttons
@@ -118,7 +118,7 @@ func (a *askedReview) reply(allowed bool, reason string) *forward.Failure {
 	if err != nil { // a struct of strings always marshals
 		return nil
 	}
-	return &forward.Failure{Answer: answer.Status{Code: http.StatusCreated, Message: review.Status.Reason, Document: document}}
+	return &forward.Failure{Answer: localreply.Status{Code: http.StatusCreated, Message: review.Status.Reason, Document: document}}
 }
 
 // refuse responds to a review about something that the policy does not allow. It returns nil if the

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // rulesReview is the cluster's response to a SelfSubjectRulesReview, from which kubectl auth can-i
@@ -55,7 +55,7 @@ type sentReview struct {
 // isRulesReview reports whether a request is for a SelfSubjectRulesReview.
 func isRulesReview(r *policy.Request) bool { return isReviewOf(r, "selfsubjectrulesreviews") }
 
-// askInJSON requests an uncompressed JSON response, which admission can parse. For a
+// askInJSON requests an uncompressed JSON response, which access control can parse. For a
 // SelfSubjectRulesReview the client then gets JSON too, which every Kubernetes client can read.
 func askInJSON(h http.Header) {
 	h["Accept"] = []string{"application/json"}

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // discoveredGroups has the optional methods of a [forward.Groups]. They may block until the cluster's

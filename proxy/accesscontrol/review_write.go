@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"cmp"
@@ -9,9 +9,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // checkWrite records the containers that a write starts. It then refuses the write if RBAC would require
@@ -95,16 +95,16 @@ func (s shared) runCheck(c *Caller, w writecheck.Write) *forward.Failure {
 		return ignoredImpersonation(err)
 	case !refused:
 		return &forward.Failure{
-			Answer: answer.NoUpstream("the policy needs a dry run of the request, which has failed" + answer.LookUp(s.auditedID())),
+			Answer: localreply.NoUpstream("the policy needs a dry run of the request, which has failed" + localreply.LookUp(s.auditedID())),
 			Cause:  err,
 		}
 	case refusal.ByRules:
-		return &forward.Failure{Answer: answer.Policy(refusal.Message, &c.Request, ""), Refused: forward.RefusedPolicy}
+		return &forward.Failure{Answer: localreply.Policy(refusal.Message, &c.Request, ""), Refused: forward.RefusedPolicy}
 	case refusal.Status == nil && refusal.Code == http.StatusForbidden:
 		of := cmp.Or(c.Grant.Policy.Flags(), "policy "+c.Grant.PolicyName)
-		return &forward.Failure{Answer: answer.Forbidden("Policy", of+": "+refusal.Message), Refused: forward.RefusedPolicy}
+		return &forward.Failure{Answer: localreply.Forbidden("Policy", of+": "+refusal.Message), Refused: forward.RefusedPolicy}
 	}
-	a := answer.Status{Code: refusal.Code, Reason: metav1.StatusReasonBadRequest, Cause: "BadRequest", Message: refusal.Message}
+	a := localreply.Status{Code: refusal.Code, Reason: metav1.StatusReasonBadRequest, Cause: "BadRequest", Message: refusal.Message}
 	switch {
 	case refusal.Code == http.StatusUnauthorized && !c.Grant.Caller && !c.Grant.KubeconfigUser:
 		return s.refusedCredentialOf(c)
@@ -127,7 +127,7 @@ func (s shared) readObject(need string) *forward.Failure {
 	if f != nil || fits {
 		return f
 	}
-	return &forward.Failure{Answer: answer.Status{
+	return &forward.Failure{Answer: localreply.Status{
 		Code: http.StatusRequestEntityTooLarge, Reason: metav1.StatusReasonRequestEntityTooLarge,
 		Cause:   "BadRequest",
 		Message: need + ", but the request's body exceeds 3 MiB, the limit of API servers",

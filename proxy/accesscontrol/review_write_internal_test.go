@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // awaitedGroups notes a wait for a refresh.

@@ -1,6 +1,6 @@
 //go:build slow
 
-package admission_test
+package accesscontrol_test
 
 import (
 	"crypto/tls"
@@ -17,11 +17,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // BenchmarkRevocations reports the processor's time for a request, from the handler to the API server and back, while
@@ -44,10 +44,10 @@ func BenchmarkRevocations(b *testing.B) {
 		{name: "id-token", token: idToken},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			var access atomic.Pointer[admission.Access]
+			var access atomic.Pointer[accesscontrol.Access]
 			h := proxy.NewHandler(proxy.Options{
-				Listener: "shared", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{},
-				Shared: &admission.SharedOptions{
+				Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{},
+				Shared: &accesscontrol.SharedOptions{
 					Access: &access, Cluster: "test", Hosts: []string{"example.com"}, Peer: func(*http.Request) *identify.Peer { return &c.peer },
 				},
 			})
@@ -57,7 +57,7 @@ func BenchmarkRevocations(b *testing.B) {
 			if c.token != "" {
 				r.Header.Set("Authorization", "Bearer "+c.token)
 			}
-			turn := func(a *admission.Access) time.Duration {
+			turn := func(a *accesscontrol.Access) time.Duration {
 				access.Store(a)
 				first := httptest.NewRecorder()
 				if h.ServeHTTP(first, r); first.Code != http.StatusOK {
@@ -85,7 +85,7 @@ func BenchmarkRevocations(b *testing.B) {
 const requestsInTurn = 100
 
 // accessOfEachKind has the clients job, local and ann, and the people of dev.
-func accessOfEachKind(b *testing.B, issuer *fakeissuer.Issuer) *admission.Access {
+func accessOfEachKind(b *testing.B, issuer *fakeissuer.Issuer) *accesscontrol.Access {
 	b.Helper()
 	caFile := filepath.Join(b.TempDir(), "ca.pem")
 	if err := os.WriteFile(caFile, issuer.Authority(), 0o600); err != nil {
@@ -105,17 +105,17 @@ func accessOfEachKind(b *testing.B, issuer *fakeissuer.Issuer) *admission.Access
 		b.Fatal(err)
 	}
 	cluster := testdaemon.ClusterAt(b, testdaemon.Canned("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"))
-	return accessFor(b, cluster.Credentials, func(a *admission.Access, g *admission.Grant) {
+	return accessFor(b, cluster.Credentials, func(a *accesscontrol.Access, g *accesscontrol.Grant) {
 		g.Cluster = cluster
 		a.Directory = directory
 		a.Listeners["shared"] = identify.NewAccepted(identify.Methods())
 		for _, c := range clients {
-			client := &admission.Client{
-				Name: c.Name, Grants: map[string]*admission.Grant{"test": g},
-				Limiter: limit.New(limit.Config{}), Seen: &admission.Seen{}, Surplus: &admission.Surplus{},
+			client := &accesscontrol.Client{
+				Name: c.Name, Grants: map[string]*accesscontrol.Grant{"test": g},
+				Limiter: limit.New(limit.Config{}), Seen: &accesscontrol.Seen{}, Surplus: &accesscontrol.Surplus{},
 			}
 			if c.People != nil {
-				client.People = admission.NewPeople(client, &admission.Counts{}, limit.Config{})
+				client.People = accesscontrol.NewPeople(client, &accesscontrol.Counts{}, limit.Config{})
 			}
 			a.Clients[c.Name] = client
 		}
@@ -123,7 +123,7 @@ func accessOfEachKind(b *testing.B, issuer *fakeissuer.Issuer) *admission.Access
 }
 
 // withRevocations revokes 10,000 names, of which none refuses the benchmark's callers.
-func withRevocations(a admission.Access, issuer string, ca *x509.Certificate) *admission.Access {
+func withRevocations(a accesscontrol.Access, issuer string, ca *x509.Certificate) *accesscontrol.Access {
 	a.Revoked = make(map[string]time.Time)
 	a.Records = make(map[string]revocable.Record)
 	for i := range 10_000 {

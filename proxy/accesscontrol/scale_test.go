@@ -2,7 +2,7 @@
 
 // The race detector would enlarge the stacks.
 
-package admission_test
+package accesscontrol_test
 
 import (
 	"runtime"

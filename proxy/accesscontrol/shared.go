@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
@@ -6,10 +6,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/cancelable"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // shared implements the hooks of package forward for a shared listener, which authenticates each client.
@@ -80,7 +80,7 @@ func (s shared) End() {
 	annotations = s.tunnel.end(s) // before finish: a shutdown waits only while the registry has the request
 }
 
-// Check detects a reload or a revocation that happened after the request's admission began.
+// Check detects a reload or a revocation that happened after the request's access control began.
 func (s shared) Check() *flight.EndedError {
 	if stale := s.listener.Shared.Stale; stale != nil && stale(s.HTTP) {
 		return ErrClientCAReplaced
@@ -123,4 +123,4 @@ func (s shared) AllowsPod() bool {
 // ErrClientCAReplaced ends a request whose client certificate is no longer trusted.
 var ErrClientCAReplaced = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client CA was replaced"}
 
-func (s shared) NoUpgrade(code int) { s.Fail(forward.Failure{Answer: answer.NoUpgrade(code)}) }
+func (s shared) NoUpgrade(code int) { s.Fail(forward.Failure{Answer: localreply.NoUpgrade(code)}) }

@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"strings"
@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func TestAnswersToApprovers(t *testing.T) {
@@ -34,7 +34,7 @@ func TestAnswersToApprovers(t *testing.T) {
 		{"POST", `{"request":"` + id + `","deny":true}`, 200, `"client":"bob"`},
 		{"GET", "", 200, `{"requests":[]}`},
 	} {
-		if got := r.Do(c.method, admission.ApprovalsPath, c.body, "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != c.code || !strings.Contains(got.Body, c.want) {
+		if got := r.Do(c.method, accesscontrol.ApprovalsPath, c.body, "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != c.code || !strings.Contains(got.Body, c.want) {
 			t.Errorf("%s %s: %d %s, want %d and %s", c.method, c.body, got.Code, got.Body, c.code, c.want)
 		}
 	}

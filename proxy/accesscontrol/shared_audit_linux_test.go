@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"strings"
@@ -8,9 +8,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // TestSharedWritesAreRefusedWhileTheAuditLogFails: while events cannot be written,
@@ -85,12 +85,12 @@ func TestOwnEndpointsThatChangeNothingAreReadsWhileTheAuditLogFails(t *testing.T
 		r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Audit.OnFailure = onFailure })
 		r.FillDisk()
 		for path, method := range map[string]string{
-			admission.CredentialPath: "POST", admission.GrantsPath: "GET", admission.ApprovalsPath: "GET",
+			accesscontrol.CredentialPath: "POST", accesscontrol.GrantsPath: "GET", accesscontrol.ApprovalsPath: "GET",
 		} {
 			w := r.Connect("sock")
 			w.Send(testdaemon.Lines(method + " " + path + " HTTP/1.1\nHost: x\nContent-Length: 0"))
 			got := w.Receive(method)
-			wantToken := c.code == 200 && path == admission.CredentialPath
+			wantToken := c.code == 200 && path == accesscontrol.CredentialPath
 			if got.Code != c.code || strings.Contains(got.Body, `"token":`) != wantToken {
 				t.Errorf("%s, %s: %d %s, want %d", onFailure, path, got.Code, got.Body, c.code)
 			}

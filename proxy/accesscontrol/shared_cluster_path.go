@@ -1,10 +1,10 @@
-package admission
+package accesscontrol
 
 import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // clustersPrefix begins the paths of clusters that are not at the root.
@@ -24,7 +24,7 @@ func clusterOf(root, escaped string) (cluster, rest string) {
 // and reports whether it did.
 func (in *incoming) denyUnnamedCluster() bool {
 	if in.cluster == "" {
-		in.deny(admin.DeniedBadPath, answer.NoCluster())
+		in.deny(admin.DeniedBadPath, localreply.NoCluster())
 	}
 	return in.cluster == ""
 }

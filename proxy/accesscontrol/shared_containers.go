@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"cmp"
@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // newContainers are the containers that a request starts, as kubectl debug does.

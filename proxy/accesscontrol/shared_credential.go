@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -94,8 +94,8 @@ func (s shared) Header(h http.Header, scheme string) (injected bool) {
 // source. The log and the request's audit event have the name and the cause.
 func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if errors.Is(err, forward.ErrPlainHTTP) {
-		a := answer.Credential("a credential of this listener is not sent to an API server over plain HTTP" +
-			answer.LookUp(s.auditedID()))
+		a := localreply.Credential("a credential of this listener is not sent to an API server over plain HTTP" +
+			localreply.LookUp(s.auditedID()))
 		a.RetryAfter = 0 // the same request would fail again
 		return &forward.Failure{Answer: a, Cause: err, Refused: forward.RefusedCredential}
 	}
@@ -104,21 +104,21 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	}
 	if errors.Is(err, whoami.ErrIgnored) {
 		if uncertain {
-			return &forward.Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+			return &forward.Failure{Answer: localreply.BadGateway(err.Error()), Cause: err}
 		}
 		return ignoredImpersonation(err)
 	}
 	s.logUnavailable(err)
 	reason := string(unavailable.ReasonOf(err))
 	detail := "cannot obtain a credential of this listener: the one that kuberelay uses for you " + reason +
-		answer.AskOperator(s.auditedID())
+		localreply.AskOperator(s.auditedID())
 	if uncertain {
-		return &forward.Failure{Answer: answer.BadGateway(detail), Cause: err}
+		return &forward.Failure{Answer: localreply.BadGateway(detail), Cause: err}
 	}
 	if s.Caller.Grant.KubeconfigUser {
 		return single(s).NoCredential(err, false)
 	}
-	a := answer.Credential(detail)
+	a := localreply.Credential(detail)
 	if _, lasts := errors.AsType[permanentError](err); lasts {
 		a.RetryAfter = 0
 		s.Caller.adviseRenewal(&a, reason, s.auditedID())
@@ -165,15 +165,15 @@ func (s shared) refusedCredentialOf(c *Caller) *forward.Failure {
 			zap.String("cluster", s.Cluster.Name), zap.String("upstream", s.Result.Upstream),
 			zap.String("credential", c.Grant.Credential), zap.String("client", c.Client.Name))
 	}
-	a := answer.RefusedCredential(s.auditedID())
+	a := localreply.RefusedCredential(s.auditedID())
 	c.adviseRenewal(&a, "has expired or was revoked", s.auditedID())
 	return &forward.Failure{Answer: a, Cause: errRefusedCredential, Refused: forward.RefusedCredential}
 }
 
 // adviseRenewal replaces the message of a failure if kuberelay users add has stored the credential.
-func (c *Caller) adviseRenewal(a *answer.Status, problem, auditID string) {
+func (c *Caller) adviseRenewal(a *localreply.Status, problem, auditID string) {
 	if c.usesStoredCredential() {
-		a.Message = "the credential that kuberelay stores for you " + problem + answer.LookUp(auditID) +
+		a.Message = "the credential that kuberelay stores for you " + problem + localreply.LookUp(auditID) +
 			": " + c.renewalAdvice()
 	}
 }

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // shortLived is the lifetime up to which another CA's certificate is assumed to be renewed automatically.
@@ -24,7 +24,7 @@ func (s shared) noteExpiries(h http.Header) {
 		return c.Client.Seen.credentials().use(key, start, end, &c.Identity, s.Start, warns)
 	}
 	warn := func(what string, end time.Time, advice string) {
-		answer.Warn(h, "kuberelay: "+what+" expires at "+end.UTC().Format(time.RFC3339)+": "+advice)
+		localreply.Warn(h, "kuberelay: "+what+" expires at "+end.UTC().Format(time.RFC3339)+": "+advice)
 	}
 	if start, end, ok := c.Identity.Validity(identify.Bearer); ok {
 		use(credentialKey{kind: "token"}, start, end)

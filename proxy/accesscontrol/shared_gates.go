@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"fmt"
@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
@@ -57,7 +57,7 @@ type SharedOptions struct {
 	Reopened func(hosts.Stream)
 }
 
-// incoming is a request of a shared listener during admission.
+// incoming is a request of a shared listener during access control.
 type incoming struct {
 	listener *Listener
 	access   *Access
@@ -84,7 +84,7 @@ type incoming struct {
 func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request {
 	in := incoming{
 		listener: l, access: l.Shared.Access.Load(), w: w, r: r,
-		start: time.Now(), auditID: answer.NewAuditID(), peer: l.Shared.Peer(r),
+		start: time.Now(), auditID: localreply.NewAuditID(), peer: l.Shared.Peer(r),
 	}
 	escaped, ok := in.checkForm()
 	if !ok || !in.checkHost() || !in.checkNotBrowser(escaped) {
@@ -122,7 +122,7 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	}
 	on := in.access.route(client, in.cluster, in.start)
 	if on == nil {
-		in.deny(admin.DeniedForbidden, answer.Cluster(client.requestHint(in.cluster, nil)))
+		in.deny(admin.DeniedForbidden, localreply.Cluster(client.requestHint(in.cluster, nil)))
 		return nil
 	}
 	if in.denyLoop(on) {
@@ -136,12 +136,12 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, escaped string) (admitted *Request) {
 	decoded, err := target.Unescape(escaped)
 	if err != nil {
-		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
+		in.deny(admin.DeniedBadPath, localreply.BadRequest(err.Error()))
 		return nil
 	}
 	request, err := policy.Parse(in.r.Method, escaped, in.r.URL.RawQuery, false)
 	if err != nil {
-		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
+		in.deny(admin.DeniedBadPath, localreply.BadRequest(err.Error()))
 		return nil
 	}
 	// Balancing, audit and metrics use the same parsed request as authorization.
@@ -156,7 +156,7 @@ func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, esca
 	own, err := grant.as(in.access, in.identity)
 	if err != nil {
 		in.err = fmt.Errorf("%s: %w", in.identity.Name(), err)
-		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(err))
+		in.deny(admin.DeniedUnauthenticated, localreply.Unauthenticated(err))
 		return nil
 	}
 	as, err := client.Allowed.Resolve(own, in.r.Header)
@@ -169,7 +169,7 @@ func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, esca
 		reopened(out.Asked.Stream)
 	}
 	if err := client.Limiter.Admit(kind); err != nil {
-		in.denyOverLimit(client, answer.Limit(err))
+		in.denyOverLimit(client, localreply.Limit(err))
 		return nil
 	}
 	defer func() {
@@ -179,7 +179,7 @@ func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, esca
 	}()
 	if !decision.Allowed {
 		request.ClusterWide = decision.AdvisesNamespace() && clusterWide(in.r.Context(), on, &request)
-		in.deny(admin.DeniedForbidden, answer.Policy(decision.Reason(), &request, client.requestHint(in.cluster, &request)))
+		in.deny(admin.DeniedForbidden, localreply.Policy(decision.Reason(), &request, client.requestHint(in.cluster, &request)))
 		return nil
 	}
 	if grant.impersonationIgnored(as) {
@@ -199,30 +199,30 @@ func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, esca
 func (in *incoming) checkForm() (escaped string, ok bool) {
 	r := in.r
 	if r.Method == http.MethodConnect || r.Method == http.MethodTrace || r.URL.Path == "*" || r.URL.Path == "" {
-		in.deny(admin.DeniedMethod, answer.Form(in.w.Header(), r))
+		in.deny(admin.DeniedMethod, localreply.Form(in.w.Header(), r))
 		return "", false
 	}
 	escaped = target.RawPath(r.URL)
 	if err := policy.Canonical(trimCluster(escaped)); err != nil {
-		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
+		in.deny(admin.DeniedBadPath, localreply.BadRequest(err.Error()))
 		return "", false
 	}
 	if tokenInQuery(r.URL.RawQuery) && !strings.Contains(escaped, "/proxy/") {
 		in.deny(admin.DeniedBadPath,
-			answer.BadRequest("credentials do not belong in the query, which ends up in logs: send an Authorization header"))
+			localreply.BadRequest("credentials do not belong in the query, which ends up in logs: send an Authorization header"))
 		return "", false
 	}
 	return escaped, true
 }
 
 // deny responds to a refused request, and audits it.
-func (in *incoming) deny(reason string, a answer.Status) {
+func (in *incoming) deny(reason string, a localreply.Status) {
 	a = in.client.namedIn(a)
 	in.auditRefusal(reason, a)
 	in.refuse(reason, a)
 }
 
-func (in *incoming) refuse(reason string, a answer.Status) {
+func (in *incoming) refuse(reason string, a localreply.Status) {
 	d := Denial{Cluster: in.purpose, Reason: reason, Code: a.Code, Cause: a.Message, Err: in.err}
 	if in.identity != nil {
 		d.Client = in.identity.Name()

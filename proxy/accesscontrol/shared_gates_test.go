@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"context"
@@ -16,10 +16,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 const gateToken = "canary-gate-token"
@@ -40,7 +40,7 @@ func (w *withheld) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 // noted is a Recorder that keeps what it hears.
 type noted struct {
 	mu      sync.Mutex
-	denials []admission.Denial
+	denials []accesscontrol.Denial
 	records []proxy.Record
 }
 
@@ -52,7 +52,7 @@ func (n *noted) End(_ string, r *proxy.Record) {
 	n.records = append(n.records, *r)
 }
 
-func (n *noted) Denied(_ *http.Request, d admission.Denial) {
+func (n *noted) Denied(_ *http.Request, d accesscontrol.Denial) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.denials = append(n.denials, d)
@@ -64,7 +64,7 @@ func tokenMatch(token string) identify.Match {
 }
 
 // accessFor is a generation in which the client may do what is edited into it.
-func accessFor(t testing.TB, with forward.Credentials, edit func(*admission.Access, *admission.Grant)) *admission.Access {
+func accessFor(t testing.TB, with forward.Credentials, edit func(*accesscontrol.Access, *accesscontrol.Grant)) *accesscontrol.Access {
 	t.Helper()
 	directory, err := identify.NewDirectory([]identify.Client{
 		{Name: "alice", Match: []identify.Match{tokenMatch(gateToken)}},
@@ -79,11 +79,11 @@ func accessFor(t testing.TB, with forward.Credentials, edit func(*admission.Acce
 	if err != nil {
 		t.Fatal(err)
 	}
-	grant := &admission.Grant{Cluster: &forward.Cluster{Name: "test"}, Credential: "withheld", Credentials: with, Policy: all, PolicyName: "all"}
-	a := &admission.Access{
+	grant := &accesscontrol.Grant{Cluster: &forward.Cluster{Name: "test"}, Credential: "withheld", Credentials: with, Policy: all, PolicyName: "all"}
+	a := &accesscontrol.Access{
 		Directory: directory,
-		Clients: map[string]*admission.Client{"alice": {
-			Name: "alice", Grants: map[string]*admission.Grant{"test": grant}, Limiter: limit.New(limit.DefaultConfig()), Seen: &admission.Seen{}, Surplus: &admission.Surplus{},
+		Clients: map[string]*accesscontrol.Client{"alice": {
+			Name: "alice", Grants: map[string]*accesscontrol.Grant{"test": grant}, Limiter: limit.New(limit.DefaultConfig()), Seen: &accesscontrol.Seen{}, Surplus: &accesscontrol.Surplus{},
 		}},
 		Listeners: map[string]identify.Accepted{"shared": identify.NewAccepted([]identify.Method{identify.Bearer})},
 	}
@@ -106,37 +106,37 @@ func TestRequestsAtTheGatesAreCheckedAgainstAChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		edit   func(*admission.Access, *admission.Grant)
+		edit   func(*accesscontrol.Access, *accesscontrol.Grant)
 		code   int
 		reason flight.CloseReason
 	}{
-		"a revocation":               {func(a *admission.Access, _ *admission.Grant) { a.Revoked = map[string]time.Time{"alice": {}} }, 401, flight.CloseRevoked},
-		"a client that is removed":   {func(a *admission.Access, _ *admission.Grant) { clear(a.Clients) }, 401, flight.CloseRemoved},
-		"a grant that is removed":    {func(a *admission.Access, _ *admission.Grant) { clear(a.Clients["alice"].Grants) }, 401, flight.CloseRemoved},
-		"a listener that is removed": {func(a *admission.Access, _ *admission.Grant) { clear(a.Listeners) }, 401, flight.CloseRemoved},
-		"a method that is removed":   {func(a *admission.Access, _ *admission.Grant) { a.Listeners["shared"] = identify.Accepted{} }, 401, flight.CloseRemoved},
-		"a policy that is narrowed":  {func(_ *admission.Access, g *admission.Grant) { g.Policy = nothing }, 403, flight.ClosePolicy},
-		"another credential":         {func(_ *admission.Access, g *admission.Grant) { g.Credentials = &withheld{} }, 403, flight.CloseCredential},
-		"another user":               {func(_ *admission.Access, g *admission.Grant) { g.As = as }, 403, flight.ClosePolicy},
+		"a revocation":               {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { a.Revoked = map[string]time.Time{"alice": {}} }, 401, flight.CloseRevoked},
+		"a client that is removed":   {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { clear(a.Clients) }, 401, flight.CloseRemoved},
+		"a grant that is removed":    {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { clear(a.Clients["alice"].Grants) }, 401, flight.CloseRemoved},
+		"a listener that is removed": {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { clear(a.Listeners) }, 401, flight.CloseRemoved},
+		"a method that is removed":   {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { a.Listeners["shared"] = identify.Accepted{} }, 401, flight.CloseRemoved},
+		"a policy that is narrowed":  {func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.Policy = nothing }, 403, flight.ClosePolicy},
+		"another credential":         {func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.Credentials = &withheld{} }, 403, flight.CloseCredential},
+		"another user":               {func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.As = as }, 403, flight.ClosePolicy},
 		"nothing that concerns it":   {nil, 503, ""},
-		"a revocation that has ended": {func(a *admission.Access, _ *admission.Grant) {
+		"a revocation that has ended": {func(a *accesscontrol.Access, _ *accesscontrol.Grant) {
 			a.Revoked = map[string]time.Time{"alice": time.Now().Add(-time.Hour)}
 		}, 503, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var (
-				registry admission.Registry
-				current  atomic.Pointer[admission.Access]
+				registry accesscontrol.Registry
+				current  atomic.Pointer[accesscontrol.Access]
 				recorder noted
 				with     withheld
 			)
 			current.Store(accessFor(t, &with, nil))
 			next := accessFor(t, &with, c.edit)
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &registry, Recorder: &recorder, Shared: &admission.SharedOptions{
+			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &registry, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
 				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { // asked after the generation was read
 					current.Store(next)
-					if n := registry.Revoke(func(c *admission.Caller) error { return next.Review(c, time.Now()) }); n != 0 {
+					if n := registry.Revoke(func(c *accesscontrol.Caller) error { return next.Review(c, time.Now()) }); n != 0 {
 						t.Errorf("the change has found %d requests", n)
 					}
 					return &identify.Peer{Loopback: true}
@@ -178,12 +178,12 @@ func requestAt(t *testing.T, h *proxy.Handler, token string) *httptest.ResponseR
 // The handler may still be the one from before a reload. It must not accept evidence
 // that the new generation does not accept at its listener.
 func TestAReloadChangesTheAcceptedEvidenceAtOnce(t *testing.T) {
-	var current atomic.Pointer[admission.Access]
+	var current atomic.Pointer[accesscontrol.Access]
 	var with withheld
-	current.Store(accessFor(t, &with, func(a *admission.Access, _ *admission.Grant) {
+	current.Store(accessFor(t, &with, func(a *accesscontrol.Access, _ *accesscontrol.Grant) {
 		a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.OIDC})
 	}))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &noted{}, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})

@@ -1,4 +1,4 @@
-package admission_test
+package accesscontrol_test
 
 import (
 	"encoding/json"
@@ -8,8 +8,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // startGranting runs a daemon where bob, who may read pods, can request everything: also at a
@@ -30,7 +30,7 @@ func startGranting(t *testing.T, approvals int) *testdaemon.Shared {
 
 func askFor(r *testdaemon.Shared, token, body string) testdaemon.Reply {
 	r.T.Helper()
-	return r.Do("POST", admission.GrantsPath, body, "Authorization", "Bearer "+token)
+	return r.Do("POST", accesscontrol.GrantsPath, body, "Authorization", "Bearer "+token)
 }
 
 func TestInvalidRequestsForGrantsAreRefused(t *testing.T) {
@@ -62,16 +62,16 @@ func TestInvalidRequestsForGrantsAreRefused(t *testing.T) {
 			t.Errorf("%s: %d %.300s; want %d %s", name, reply.Code, reply.Body, c.code, c.want)
 		}
 	}
-	for path, code := range map[string]int{"/clusters/other" + admission.GrantsPath: 200, "/clusters/nowhere" + admission.GrantsPath: 403, "/clusters/test" + admission.GrantsPath: 200} {
+	for path, code := range map[string]int{"/clusters/other" + accesscontrol.GrantsPath: 200, "/clusters/nowhere" + accesscontrol.GrantsPath: 403, "/clusters/test" + accesscontrol.GrantsPath: 200} {
 		if reply := r.Do("POST", path, `{"reason":"x"}`, "Authorization", "Bearer "+testdaemon.BobToken); reply.Code != code {
 			t.Errorf("%s: %d %s, want %d", path, reply.Code, reply.Body, code)
 		}
 	}
-	if reply := r.Do("DELETE", admission.GrantsPath, "", "Authorization", "Bearer "+testdaemon.BobToken); reply.Code != 405 {
+	if reply := r.Do("DELETE", accesscontrol.GrantsPath, "", "Authorization", "Bearer "+testdaemon.BobToken); reply.Code != 405 {
 		t.Errorf("DELETE: %d", reply.Code)
 	}
-	reply := r.Do("GET", admission.GrantsPath, "", "Authorization", "Bearer "+testdaemon.BobToken)
-	var list admission.GrantList
+	reply := r.Do("GET", accesscontrol.GrantsPath, "", "Authorization", "Bearer "+testdaemon.BobToken)
+	var list accesscontrol.GrantList
 	if err := json.Unmarshal([]byte(reply.Body), &list); err != nil || len(list.Grants) != 1 || list.Grants[0].For != "1h" || list.Grants[0].MaxFor != "4h" {
 		t.Errorf("the list is %s", reply.Body)
 	}

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"net"
@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // checkHost refuses a request for a foreign host name. A web page can make a browser send such a
@@ -17,7 +17,7 @@ func (in *incoming) checkHost() bool {
 	if in.hostAllowed() {
 		return true
 	}
-	in.deny(admin.DeniedHost, answer.Host(in.r))
+	in.deny(admin.DeniedHost, localreply.Host(in.r))
 	return false
 }
 

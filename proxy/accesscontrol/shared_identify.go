@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // accepted returns the authentication methods that the listener accepts in the request's generation.
@@ -59,7 +59,7 @@ func (in *incoming) charge(client *Client) bool {
 		client.Seen.rememberCredentials(in.identity, in.access.Directory)
 	}
 	if err := client.Limiter.Ask(); err != nil {
-		in.denyOverLimit(client, answer.Limit(err))
+		in.denyOverLimit(client, localreply.Limit(err))
 		return false
 	}
 	return true
@@ -88,7 +88,7 @@ func (in *incoming) verifyCredentials(accepted identify.Accepted) bool {
 		if in.r.Context().Err() == nil { // otherwise the client has left, and the directory is not at fault
 			in.err = errors.Unwrap(err)
 		}
-		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(err))
+		in.deny(admin.DeniedUnauthenticated, localreply.Unauthenticated(err))
 		return false
 	}
 	identity = in.access.Directory.For(in.r.Context(), identity, in.purpose)
@@ -106,11 +106,11 @@ func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
 		return nil, false
 	}
 	if err := in.identity.Withdrawn(in.start); err != nil {
-		in.deny(admin.DeniedRevoked, answer.Unauthenticated(err))
+		in.deny(admin.DeniedRevoked, localreply.Unauthenticated(err))
 		return nil, false
 	}
 	if in.access.replaced(in.identity) {
-		in.deny(admin.DeniedRevoked, answer.Unauthenticated(errReplaced))
+		in.deny(admin.DeniedRevoked, localreply.Unauthenticated(errReplaced))
 		return nil, false
 	}
 	in.client = client
@@ -123,7 +123,7 @@ func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
 
 func (in *incoming) denyRevoked(identity *identify.Identity) {
 	in.annotations = append(in.annotations, in.access.revocationsAnnotation(identity, in.start))
-	in.deny(admin.DeniedRevoked, answer.Unauthenticated(errRevoked))
+	in.deny(admin.DeniedRevoked, localreply.Unauthenticated(errRevoked))
 }
 
 // advance moves the request to the current generation, if that generation has a different directory and

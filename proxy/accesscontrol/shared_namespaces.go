@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"context"
@@ -16,11 +16,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/kube/namespacelist"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // A grant with listNamespaces lets a client list and watch the namespaces that its policy names.
@@ -107,7 +107,7 @@ func (s shared) selectNamespaces() {
 	s.namespaces = &namespaceList{}
 	if s.HTTP.Method != http.MethodGet { // below /api/v1/watch/, every method has the verb watch
 		s.namespaces.refused = &forward.Failure{
-			Answer: answer.Forbidden("Policy", "namespaces can be listed only with GET"), Refused: forward.RefusedPolicy,
+			Answer: localreply.Forbidden("Policy", "namespaces can be listed only with GET"), Refused: forward.RefusedPolicy,
 		}
 		return
 	}
@@ -148,16 +148,16 @@ func (s shared) namespaceLookupFailed(err error) *forward.Failure {
 	switch {
 	case !answered || !json.Valid(refused.Body):
 		return &forward.Failure{
-			Answer: answer.NoUpstream("the lookup of namespaces has failed" + answer.LookUp(s.auditedID())), Cause: err,
+			Answer: localreply.NoUpstream("the lookup of namespaces has failed" + localreply.LookUp(s.auditedID())), Cause: err,
 		}
 	case refused.Code == http.StatusForbidden:
-		return &forward.Failure{Answer: answer.Forbidden("Namespaces", s.Caller.cannotListNamespaces()), Cause: err}
+		return &forward.Failure{Answer: localreply.Forbidden("Namespaces", s.Caller.cannotListNamespaces()), Cause: err}
 	case refused.Code == http.StatusUnauthorized:
 		if f := s.RefusedCredential(); f != nil {
 			return f
 		}
 	}
-	a := answer.Status{
+	a := localreply.Status{
 		Code: refused.Code, Reason: metav1.StatusReasonUnknown, Cause: "Namespaces",
 		Message: err.Error(), Document: refused.Body,
 	}
@@ -184,7 +184,7 @@ func (c *Caller) cannotListNamespaces() string {
 func (l *namespaceList) amend(s shared, resp *http.Response) {
 	switch selection := l.selection; {
 	case resp.StatusCode == http.StatusForbidden:
-		answer.Warn(resp.Header, "kuberelay: "+s.Caller.cannotListNamespaces())
+		localreply.Warn(resp.Header, "kuberelay: "+s.Caller.cannotListNamespaces())
 	case s.Target.Verb == "watch" && selection.NeedsFollowing():
 		// The status is not checked: after a 400, the watch may be repeated with another query.
 		ctx, stop := context.WithCancel(auth.Unattended(context.Background()))

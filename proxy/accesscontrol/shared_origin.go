@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
@@ -7,8 +7,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // checkNotBrowser refuses a request that a web page makes a browser send.
@@ -46,7 +46,7 @@ func (in *incoming) checkNotBrowser(escaped string) bool {
 		delete(r.Header, "Sec-Fetch-Site")
 		return true
 	}
-	in.deny(admin.DeniedCrossSite, answer.Forbidden("CrossSite",
+	in.deny(admin.DeniedCrossSite, localreply.Forbidden("CrossSite",
 		"the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; "+advice))
 	return false
 }

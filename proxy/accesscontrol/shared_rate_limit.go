@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"strconv"
@@ -8,14 +8,14 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // denyOverLimit refuses a request that exceeds the client's rate limit, or its limit of open requests. Such
 // refusals share audit events from the first one on, by client or, if the client has people, by person.
-func (in *incoming) denyOverLimit(client *Client, a answer.Status) {
+func (in *incoming) denyOverLimit(client *Client, a localreply.Status) {
 	n := in.auditSurplus(client.Surplus, a)
 	if n > surplusCloseAfter {
 		in.w.Header().Set("Connection", "close")

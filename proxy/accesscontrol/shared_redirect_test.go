@@ -1,10 +1,10 @@
-package admission
+package accesscontrol
 
 import (
 	"net/url"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // A Location that clients read differently is refused.

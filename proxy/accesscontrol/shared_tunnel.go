@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"errors"
@@ -8,9 +8,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/policy"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // tunnel has the observers of an upgraded connection to a pod, or of a request that starts containers.
@@ -60,7 +60,7 @@ func (t *tunnel) begin(s shared) *forward.Failure {
 	}
 	var err error
 	if t.shell, err = c.Access.Shells.Begin(request); err != nil {
-		return &forward.Failure{Answer: answer.Recording(err), Cause: errors.Unwrap(err), Refused: forward.RefusedRecording}
+		return &forward.Failure{Answer: localreply.Recording(err), Cause: errors.Unwrap(err), Refused: forward.RefusedRecording}
 	}
 	return nil
 }
@@ -69,11 +69,11 @@ func (t *tunnel) begin(s shared) *forward.Failure {
 func (s shared) Switched(h http.Header) (forward.Tap, *forward.Failure) {
 	switch t := &s.tunnel; {
 	case !strings.EqualFold(h.Get("Upgrade"), s.Protocol):
-		return nil, &forward.Failure{Answer: answer.NoUpgrade(http.StatusSwitchingProtocols)}
+		return nil, &forward.Failure{Answer: localreply.NoUpgrade(http.StatusSwitchingProtocols)}
 	case t.shell != nil:
 		tap, err := t.shell.Switched(h)
 		if err != nil {
-			return nil, &forward.Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+			return nil, &forward.Failure{Answer: localreply.BadGateway(err.Error()), Cause: err}
 		}
 		if tap != nil {
 			return tap, nil

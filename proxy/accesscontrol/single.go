@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"cmp"
@@ -11,9 +11,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -140,9 +140,9 @@ type permanentError interface {
 func (single) NoCredential(err error, maybeProcessed bool) *forward.Failure {
 	const prefix = "cannot obtain the cluster's credential: "
 	if maybeProcessed {
-		return &forward.Failure{Answer: answer.BadGateway(prefix + err.Error()), Cause: err}
+		return &forward.Failure{Answer: localreply.BadGateway(prefix + err.Error()), Cause: err}
 	}
-	a := answer.Credential(prefix + err.Error())
+	a := localreply.Credential(prefix + err.Error())
 	if lasting, ok := errors.AsType[permanentError](err); ok {
 		a.Message = prefix + cmp.Or(lasting.Advice(), err.Error())
 		a.RetryAfter = 0 // kubectl would repeat each request ten times before it shows the message

@@ -1,4 +1,4 @@
-package admission
+package accesscontrol
 
 import (
 	"net/http"
@@ -8,10 +8,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/filter"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
@@ -23,13 +23,13 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 		return nil
 	}
 	if isLoop(r, l.Cluster) {
-		l.deny(w, r, admin.DeniedLoop, answer.Loop())
+		l.deny(w, r, admin.DeniedLoop, localreply.Loop())
 		return nil
 	}
 	connectsToHost := r.URL.Path == "" && r.Method == http.MethodConnect
 	if r.URL.Path == "*" || connectsToHost {
 		// OPTIONS * does not get here, because the HTTP server handles it.
-		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r))
+		l.deny(w, r, admin.DeniedMethod, localreply.Form(w.Header(), r))
 		return nil
 	}
 	static := l.staticPrefix()
@@ -53,7 +53,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 	}
 	decoded, escaped, inside := target.StripPrefix(l.APIPrefix, r.URL.Path, escaped)
 	if !inside {
-		refuseAsKubectlProxy(w, r, answer.OutsidePrefix(r), filter.NotFound)
+		refuseAsKubectlProxy(w, r, localreply.OutsidePrefix(r), filter.NotFound)
 		return nil
 	}
 	if rule := l.brokenRule(r.Method, decoded, r.Host); rule != "" {
@@ -64,7 +64,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 		return nil
 	}
 	if r.Method == http.MethodConnect || r.Method == http.MethodTrace {
-		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r))
+		l.deny(w, r, admin.DeniedMethod, localreply.Form(w.Header(), r))
 		return nil
 	}
 	l.Cluster.Arrive(r.Context())
@@ -74,7 +74,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 		return nil
 	}
 	admitted := forward.Request{
-		Writer: w, HTTP: r, Start: start, AuditID: answer.AuditID(r), Cluster: l.Cluster,
+		Writer: w, HTTP: r, Start: start, AuditID: localreply.AuditID(r), Cluster: l.Cluster,
 		Path: decoded, EscapedPath: escaped, Target: target.Parse(r.Method, api, r.URL.RawQuery),
 	}
 	admitted.Classify()
@@ -91,14 +91,14 @@ func (l *Listener) forbid(w http.ResponseWriter, r *http.Request, rule filter.Ru
 		l.logRefusal(r, "refused a request for a host name that --accept-hosts (filter.acceptHosts) does not match",
 			"host", r.Host)
 	}
-	refuseAsKubectlProxy(w, r, answer.Filter(r, rule), filter.Forbidden)
+	refuseAsKubectlProxy(w, r, localreply.Filter(r, rule), filter.Forbidden)
 }
 
 // refuseAsKubectlProxy sends kubectl proxy's plain response, which programs may rely on. A person at a
 // terminal or in a browser gets the reason instead.
-func refuseAsKubectlProxy(w http.ResponseWriter, r *http.Request, reason answer.Status, plain func(http.ResponseWriter)) {
-	if answer.ToTerminal(r) || isPageLoad(r) {
-		reason.To(r).Write(w, answer.AuditID(r))
+func refuseAsKubectlProxy(w http.ResponseWriter, r *http.Request, reason localreply.Status, plain func(http.ResponseWriter)) {
+	if localreply.ToTerminal(r) || isPageLoad(r) {
+		reason.To(r).Write(w, localreply.AuditID(r))
 		return
 	}
 	plain(w)
@@ -127,7 +127,7 @@ func (l *Listener) denyCrossSite(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	l.logRefusal(r, "refused a cross-site request from a browser", "origin", r.Header.Get("Origin"))
-	l.deny(w, r, admin.DeniedCrossSite, answer.CrossSite(r))
+	l.deny(w, r, admin.DeniedCrossSite, localreply.CrossSite(r))
 	return true
 }
 
@@ -162,9 +162,9 @@ func (l *Listener) staticPrefix() string {
 }
 
 // deny responds to a refused request, and records the denial.
-func (l *Listener) deny(w http.ResponseWriter, r *http.Request, reason string, a answer.Status) {
+func (l *Listener) deny(w http.ResponseWriter, r *http.Request, reason string, a localreply.Status) {
 	l.Observer.Denied(r, Denial{Cluster: l.clusterName(), Reason: reason, Code: a.Code, Cause: a.Message})
-	a.To(r).Write(w, answer.AuditID(r))
+	a.To(r).Write(w, localreply.AuditID(r))
 }
 
 // clusterName is empty for a listener without a cluster.

@@ -1,9 +1,9 @@
-package admission
+package accesscontrol
 
 import (
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 

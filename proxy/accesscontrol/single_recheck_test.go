@@ -1,11 +1,11 @@
-package admission
+package accesscontrol
 
 import (
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 func TestWhichOpenRequestsTheDefaultFilterEnds(t *testing.T) {

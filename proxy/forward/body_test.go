@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // respondEarly responds without reading the request's body, as an API server does for a forbidden
@@ -46,7 +46,7 @@ const forbidden = "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: 
 
 func handlerAt(t *testing.T, serve func(net.Conn)) http.Handler {
 	return proxy.NewHandler(proxy.Options{
-		Listener: "proxy", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+		Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
 		Cluster: testdaemon.ClusterAt(t, serve),
 	})
 }

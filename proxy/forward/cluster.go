@@ -12,12 +12,12 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/fairshare"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/share"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -115,11 +115,11 @@ func SetViaHosts(c *Cluster, viaHosts func() bool) { c.viaHosts = viaHosts }
 func SetNamesHosts(c *Cluster, namesHosts func() bool) { c.namesHosts = namesHosts }
 
 // noUpstream returns the response to a request for which no upstream can be used.
-func (c *Cluster) noUpstream(detail string) answer.Status {
+func (c *Cluster) noUpstream(detail string) localreply.Status {
 	if c.namesHosts != nil && c.namesHosts() {
-		return answer.NoHost(detail)
+		return localreply.NoHost(detail)
 	}
-	return answer.NoUpstream(detail)
+	return localreply.NoUpstream(detail)
 }
 
 // Retire makes the cluster refuse all further attempts, after a reload has replaced or removed it.

@@ -11,9 +11,9 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -99,7 +99,7 @@ func (x *exchange) prepareHeader(u *upstream.Upstream) {
 		// A new map, because an abandoned attempt may still read the old one.
 		header := make(http.Header, len(x.HTTP.Header)+5)
 		out.injected = x.Sender.Header(header, u.URL.Scheme)
-		header[answer.AuditIDHeader] = []string{x.AuditID}
+		header[localreply.AuditIDHeader] = []string{x.AuditID}
 		x.Cluster.Mark.Add(header, x.HTTP.Header)
 		if x.Resumable {
 			limitEncoding(header, out.query)
@@ -123,8 +123,8 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	out.request.Payload = x.Body.Payload
 	out.request.Target = out.base + x.EscapedPath + out.query
 	out.request.Host = u.URL.Host
-	out.request.Echo = answer.AuditIDHeader
-	out.request.EchoChosen = firstValue(x.HTTP.Header, answer.AuditIDHeader) == x.AuditID
+	out.request.Echo = localreply.AuditIDHeader
+	out.request.EchoChosen = firstValue(x.HTTP.Header, localreply.AuditIDHeader) == x.AuditID
 	if x.LongRunning {
 		out.request.HeaderTimeout = -1
 	} else if asked := x.clientTimeout(); asked > defaultServerTimeout {

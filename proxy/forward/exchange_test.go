@@ -7,10 +7,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -30,7 +30,7 @@ func (s *served) Aggregated(string, string) bool             { return false }
 // net/http recovers from a handler's panic. The request must still leave the registry, or a drain
 // would wait forever.
 func TestPanicLeavesNothingBehind(t *testing.T) {
-	var registry admission.Registry
+	var registry accesscontrol.Registry
 	s := &served{}
 	h := proxy.NewHandler(proxy.Options{
 		// no Credentials: a nil dereference
@@ -58,7 +58,7 @@ func TestPanicBeforeAnAttemptFreesTheUpstream(t *testing.T) {
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: "a"}}) // no Value: a nil dereference
 	h := proxy.NewHandler(proxy.Options{
 		Cluster:  &forward.Cluster{Pool: pool, Credentials: testdaemon.Anonymous{}, Groups: apigroups.New()},
-		Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+		Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
 	})
 	func() {
 		defer func() {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // ErrNoUpstream is the cause of a failure for which no upstream could be tried.
@@ -44,23 +44,23 @@ func (x *exchange) finalFailure() *Failure {
 	case ended != nil: // even if the attempt failed first: ending the request prevented a retry
 		// A 401 or 403 would wrongly tell the client that its write had no effect.
 		if !x.safe() && !unsent(err) && o.retry != retryAll {
-			return &Failure{Answer: answer.BadGateway(ended.Error()), Cause: ended}
+			return &Failure{Answer: localreply.BadGateway(ended.Error()), Cause: ended}
 		}
 		return FailureEnded(ended)
 	case o == outcomeCancelled && x.HTTP.Context().Err() != nil:
 		return &Failure{Cause: err} // the client left
 	case o == outcomeCancelled:
-		return &Failure{Answer: answer.BadGateway(context.Cause(x.attempt.ctx).Error()), Cause: err}
+		return &Failure{Answer: localreply.BadGateway(context.Cause(x.attempt.ctx).Error()), Cause: err}
 	case o == outcomeBadRequest:
-		return &Failure{Answer: answer.BadRequest(badRequest(err)), Cause: err}
+		return &Failure{Answer: localreply.BadRequest(badRequest(err)), Cause: err}
 	case o == outcomeNoGrant:
-		return &Failure{Answer: answer.Cluster(""), Cause: err} // as a host would respond
+		return &Failure{Answer: localreply.Cluster(""), Cause: err} // as a host would respond
 	case o.retry == retryAll && !x.retry.maybeProcessed:
 		return x.Cluster.unavailable(err)
 	case o == outcomeTimeout, o == outcomeAbandoned:
-		return &Failure{Answer: answer.Timeout(err.Error()), Cause: err}
+		return &Failure{Answer: localreply.Timeout(err.Error()), Cause: err}
 	}
-	return &Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+	return &Failure{Answer: localreply.BadGateway(err.Error()), Cause: err}
 }
 
 // badRequest returns the text of an error about the request, without the upstream's address.
@@ -78,7 +78,7 @@ func (x *exchange) noUpstreamFailure() *Failure {
 	}
 	lastErr := cmp.Or(x.retry.lastErr, ErrNoUpstream)
 	if x.retry.maybeProcessed {
-		return &Failure{Answer: answer.BadGateway(lastErr.Error()), Cause: lastErr}
+		return &Failure{Answer: localreply.BadGateway(lastErr.Error()), Cause: lastErr}
 	}
 	return x.Cluster.unavailable(lastErr)
 }

@@ -7,9 +7,9 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // BenchmarkForward is what a request costs from the handler to the API server
@@ -29,7 +29,7 @@ func BenchmarkForward(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			h := proxy.NewHandler(proxy.Options{
-				Listener: "proxy", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+				Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
 				Cluster: testdaemon.ClusterAt(b,
 					testdaemon.Canned("HTTP/1.1 "+c.response+"\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}")),
 			})

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
@@ -47,7 +47,7 @@ func TestAWriteWaitsForTheServerThatLostItsClientsHedge(t *testing.T) {
 				c.Hedge = func() hedge.Config { return hedge.Config{After: hedge.After(hedgeAfter), Budget: 1} }
 				send := func(client, method string) (server string) {
 					w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), method, "/api/v1/nodes/a", nil)
-					admitted := &testdaemon.Gates(c, &admission.Registry{}, unobserved{}).Admit(w, r).Request
+					admitted := &testdaemon.Gates(c, &accesscontrol.Registry{}, unobserved{}).Admit(w, r).Request
 					admitted.Account.Key = client
 					forward.Serve(admitted)
 					return w.Header().Get("Server")

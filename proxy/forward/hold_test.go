@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -56,7 +56,7 @@ func removeMembers(c *forward.Cluster) (members []balancer.Member[*upstream.Upst
 // getAs forwards a client's GET, and returns the status.
 func getAs(t *testing.T, c *forward.Cluster, client, path string) int {
 	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil)
-	admitted := &testdaemon.Gates(c, &admission.Registry{}, unobserved{}).Admit(w, r).Request
+	admitted := &testdaemon.Gates(c, &accesscontrol.Registry{}, unobserved{}).Admit(w, r).Request
 	admitted.Account.Client = &client
 	forward.Serve(admitted)
 	return w.Code

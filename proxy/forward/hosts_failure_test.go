@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // hostFailures receives [proxy.Record.HostFailed] of each request.
@@ -23,7 +23,7 @@ func (h hostFailures) End(_ string, r *proxy.Record) { h.got <- r.HostFailed }
 
 func TestAProxyKnowsAHostsOwnFailures(t *testing.T) {
 	t.Parallel()
-	missingRoles := hostError(admission.ForbiddenImpersonation)
+	missingRoles := hostError(accesscontrol.ForbiddenImpersonation)
 	ofWebhook := http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		w.Header().Set("X-Kubernetes-Pf-Flowschema-Uid", "1")
 		missingRoles.ServeHTTP(w, q)
@@ -33,9 +33,9 @@ func TestAProxyKnowsAHostsOwnFailures(t *testing.T) {
 		isHost, want bool
 	}{
 		"missing roles":          {missingRoles, true, true},
-		"a full audit log":       {hostError(answer.Audit()), true, true},
+		"a full audit log":       {hostError(localreply.Audit()), true, true},
 		"RBAC":                   {fakeapi.Status(http.StatusForbidden, "Forbidden", "no", 0), true, false},
-		"the host's policy":      {hostError(answer.Forbidden("Policy", "no")), true, false},
+		"the host's policy":      {hostError(localreply.Forbidden("Policy", "no")), true, false},
 		"a webhook's same cause": {ofWebhook, true, false},
 		"an API server's":        {missingRoles, false, false},
 	} {

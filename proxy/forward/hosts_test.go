@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // twoHosts returns a listener whose two upstreams count as kuberelay hosts.
@@ -23,14 +23,14 @@ func twoHosts(t *testing.T) *testdaemon.Streams {
 	return s
 }
 
-func hostError(a answer.Status) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { a.Write(w, answer.AuditID(q)) })
+func hostError(a localreply.Status) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { a.Write(w, localreply.AuditID(q)) })
 }
 
 func TestAHostsOwnErrorSendsAReadToAnotherHost(t *testing.T) {
 	t.Parallel()
 	testnet.Test(t, func(t *testing.T) {
-		for _, a := range []answer.Status{answer.NoUpstream("none"), answer.BadGateway("lost")} {
+		for _, a := range []localreply.Status{localreply.NoUpstream("none"), localreply.BadGateway("lost")} {
 			s := twoHosts(t)
 			first := make(chan struct{}, 1)
 			first <- struct{}{}
@@ -57,11 +57,11 @@ func TestAHostsOwnErrorSendsAReadToAnotherHost(t *testing.T) {
 func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		response answer.Status
+		response localreply.Status
 		next     int // the status of the next request
 	}{
-		"revoked": {answer.Status{Code: http.StatusUnauthorized, Message: hosts.RevokedMessage}, http.StatusUnauthorized},
-		"denied":  {answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage), http.StatusOK},
+		"revoked": {localreply.Status{Code: http.StatusUnauthorized, Message: hosts.RevokedMessage}, http.StatusUnauthorized},
+		"denied":  {localreply.Forbidden(hosts.DeniedCause, hosts.DeniedMessage), http.StatusOK},
 	} {
 		testnet.Run(t, name, func(t *testing.T) {
 			s := twoHosts(t)
@@ -94,7 +94,7 @@ func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
 func TestAWriteGoesToAnotherHostOnlyIfTheClusterHasRefusedTheCredential(t *testing.T) {
 	t.Parallel()
 	testnet.Test(t, func(t *testing.T) {
-		for attempts, a := range map[int]answer.Status{2: answer.RefusedCredential("id"), 1: answer.BadGateway("lost")} {
+		for attempts, a := range map[int]localreply.Status{2: localreply.RefusedCredential("id"), 1: localreply.BadGateway("lost")} {
 			s := twoHosts(t)
 			for _, server := range s.Servers {
 				server.Handle("POST /api/v1/nodes", hostError(a))

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 )
 
 // invalidApply begins the message of the 500 for a server-side apply with an unknown field, or a wrong type.

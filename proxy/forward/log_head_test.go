@@ -11,11 +11,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -34,7 +34,7 @@ func TestTheHeadsOfALogAreReadWithTheLogsIdentity(t *testing.T) {
 		server.Handle(path+"?fails", fakeapi.Kubelet500())
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?follow=true", nil)
 		r.Header.Set("Authorization", "Bearer own")
-		gates := testdaemon.Gates(s.Cluster, &admission.Registry{}, unobserved{})
+		gates := testdaemon.Gates(s.Cluster, &accesscontrol.Registry{}, unobserved{})
 		source := forward.NewSource(&gates.Admit(httptest.NewRecorder(), r).Request)
 		defer source.Close()
 		queries := []string{"lines", "long", "empty"}
@@ -76,7 +76,7 @@ func TestTheHeadsOfALogDoNotWaitLongForACredential(t *testing.T) {
 		s := testdaemon.NewStreams(t, 1)
 		s.Servers[0].Handle(path, fakeapi.Text(http.StatusOK, "a\n"))
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?follow=true", nil)
-		gates := testdaemon.Gates(s.Cluster, &admission.Registry{}, unobserved{})
+		gates := testdaemon.Gates(s.Cluster, &accesscontrol.Registry{}, unobserved{})
 		source := forward.NewSource(&gates.Admit(httptest.NewRecorder(), r).Request)
 		defer source.Close()
 		if f := source.Open("follow=true", nil); f != nil {

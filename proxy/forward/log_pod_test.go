@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 func TestThePodOfALogIsReadAtTheLogsServer(t *testing.T) {
@@ -22,7 +22,7 @@ func TestThePodOfALogIsReadAtTheLogsServer(t *testing.T) {
 		s.Servers[0].Handle("GET "+path, fakeapi.Text(http.StatusOK, `{"kind":"Pod"}`),
 			fakeapi.Text(http.StatusForbidden, ""), fakeapi.Text(http.StatusBadGateway, ""))
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"/log?follow=true", nil)
-		source := forward.NewSource(&testdaemon.Gates(s.Cluster, &admission.Registry{},
+		source := forward.NewSource(&testdaemon.Gates(s.Cluster, &accesscontrol.Registry{},
 			unobserved{}).Admit(httptest.NewRecorder(), r).Request)
 		defer source.Close()
 		if f := source.Open("follow=true", nil); f != nil {

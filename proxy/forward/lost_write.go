@@ -8,8 +8,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // Write is a client's write after its attempts, and before the client gets the result. Through it, package
@@ -75,7 +75,7 @@ func (w *Write) AwaitResponse() {
 		w.Cluster.failed(a.ID())
 	}
 	w.dropResponse()
-	w.Failure = &Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+	w.Failure = &Failure{Answer: localreply.BadGateway(err.Error()), Cause: err}
 }
 
 // dropResponse ends the current attempt, whose response the client does not get.
@@ -116,11 +116,11 @@ func lostAtHost(resp *http.Response) *Failure {
 		return nil
 	}
 	cause := s.Details.Causes[0].Type
-	lostOrTimedOut := cause == answer.CauseLost || cause == answer.CauseTimeout
+	lostOrTimedOut := cause == localreply.CauseLost || cause == localreply.CauseTimeout
 	if !lostOrTimedOut || !transportError.MatchString(s.Message) {
 		return nil
 	}
-	return &Failure{Answer: answer.Status{Code: resp.StatusCode, Reason: s.Reason, Cause: cause, Message: s.Message}}
+	return &Failure{Answer: localreply.Status{Code: resp.StatusCode, Reason: s.Reason, Cause: cause, Message: s.Message}}
 }
 
 // BeginRetry counts the retry of a lost write, which needs no retry budget. It returns false if the retry is

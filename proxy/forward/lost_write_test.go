@@ -5,17 +5,17 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 var retryWrites = testdaemon.EditListener(func(l *config.Listener) { l.RetryWrites = new(true) })
 
 func TestOnlyALostResponseRepeatsAWrite(t *testing.T) {
 	t.Parallel()
-	fromHost := func(s answer.Status) http.Handler {
+	fromHost := func(s localreply.Status) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.Write(w, r.Header.Get("Audit-Id")) })
 	}
 	for name, test := range map[string]struct {
@@ -25,9 +25,9 @@ func TestOnlyALostResponseRepeatsAWrite(t *testing.T) {
 	}{
 		"a reset":              {fakeapi.RST(), 200, true},
 		"a truncated response": {fakeapi.RSTMidBody(100_000, 50_000), 200, true},
-		"a host's 502":         {fromHost(answer.BadGateway("a:443, response header (reused connection): EOF")), 200, false},
-		"a host's 504":         {fromHost(answer.Timeout("a:443, response header: the server is DOWN")), 200, false},
-		"a host's revocation":  {fromHost(answer.BadGateway("an operator has revoked the client")), 502, false},
+		"a host's 502":         {fromHost(localreply.BadGateway("a:443, response header (reused connection): EOF")), 200, false},
+		"a host's 504":         {fromHost(localreply.Timeout("a:443, response header: the server is DOWN")), 200, false},
+		"a host's revocation":  {fromHost(localreply.BadGateway("an operator has revoked the client")), 502, false},
 		"a gateway's 502":      {fakeapi.Text(502, "bad gateway"), 502, false},
 		"the server's own 504": {fakeapi.Timeout504(), 504, false},
 		"a leader change":      {fakeapi.Text(500, "etcdserver: leader changed"), 500, false},

@@ -17,7 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -236,9 +236,9 @@ func (c *Cluster) callAt(
 			out["Content-Type"] = []string{"application/json"}
 		}
 	}
-	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
+	out[localreply.AuditIDHeader] = []string{localreply.NewAuditID()}
 	request := httpclient.Request{
-		Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader,
+		Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: localreply.AuditIDHeader,
 		Payload: q.Body, Fresh: q.fresh, Write: q.Body != nil,
 		Shareable: !q.background && !q.suspect && q.Stream == nil, MultiClient: true,
 	}
@@ -268,8 +268,8 @@ func (c *Cluster) callAt(
 // newGet returns a GET with a copy of a client's outgoing header, and a new Audit-ID.
 func newGet(u *upstream.Upstream, target string, h http.Header) *httpclient.Request {
 	h = h.Clone()
-	h[answer.AuditIDHeader] = []string{answer.NewAuditID()}
-	return &httpclient.Request{Method: http.MethodGet, Target: target, Host: u.URL.Host, Header: h, Echo: answer.AuditIDHeader}
+	h[localreply.AuditIDHeader] = []string{localreply.NewAuditID()}
+	return &httpclient.Request{Method: http.MethodGet, Target: target, Host: u.URL.Host, Header: h, Echo: localreply.AuditIDHeader}
 }
 
 var errTooLarge = errors.New("answer exceeds 16 MiB")

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 func TestAnOwnPostSkipsAServerThatIsDownAndReturnsARefusal(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 

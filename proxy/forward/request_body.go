@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/replay"
 )
 
@@ -60,7 +60,7 @@ func (r *Request) readBody() *Failure {
 	case r.HTTP.Body == nil, r.HTTP.Body == http.NoBody, r.HTTP.ContentLength == 0:
 		return nil
 	case r.Protocol != "":
-		return &Failure{Answer: answer.BadRequest("an upgrade request cannot have a body")}
+		return &Failure{Answer: localreply.BadRequest("an upgrade request cannot have a body")}
 	}
 	body := r.HTTP.Body
 	n := r.HTTP.ContentLength
@@ -137,5 +137,5 @@ func (r *Request) readInTime(body io.Reader, n, limit int64) (payload []byte, _ 
 	if ended := flight.Ended(r.HTTP.Context()); ended != nil {
 		return nil, FailureEnded(ended)
 	}
-	return nil, &Failure{Answer: answer.BadRequest("cannot read the request's body: " + err.Error()), Cause: err}
+	return nil, &Failure{Answer: localreply.BadRequest("cannot read the request's body: " + err.Error()), Cause: err}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // Bodies pass through buffers of three sizes. A long response is passed on in few large writes.
@@ -100,7 +100,7 @@ func (r reply) writeHeader(continued bool) bool {
 	copyHeader(h, resp.Header)
 	if !r.Rules.Redirect(h, r.from) {
 		dropHeader(h)
-		r.Fail(Failure{Answer: answer.Redirect()})
+		r.Fail(Failure{Answer: localreply.Redirect()})
 		return false
 	}
 	if _, typed := resp.Header["Content-Type"]; !typed {

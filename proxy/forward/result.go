@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // Result describes the response that the client has received.
@@ -35,13 +35,15 @@ func (r *Result) Err() error {
 
 // Failure is a response that kuberelay gives in place of an upstream's.
 type Failure struct {
-	Answer  answer.Status // zero if the client has left and gets no response
-	Cause   error         // the cause, for the operator; nil if Answer says everything
-	Refused Refused       // why the request was not sent, if it was not
+	Answer  localreply.Status // zero if the client has left and gets no response
+	Cause   error             // the cause, for the operator; nil if Answer says everything
+	Refused Refused           // why the request was not sent, if it was not
 }
 
 // FailureEnded returns the failure of a request that kuberelay has ended.
-func FailureEnded(e *flight.EndedError) *Failure { return &Failure{Answer: answer.Ended(e), Cause: e} }
+func FailureEnded(e *flight.EndedError) *Failure {
+	return &Failure{Answer: localreply.Ended(e), Cause: e}
+}
 
 // Refused is why an admitted request was not sent.
 type Refused uint8

@@ -170,7 +170,7 @@ func (c *scriptedCluster) arrived() []arrival {
 	return slices.Clone(c.arrivals)
 }
 
-// fakeRules stands in for the state of package admission.
+// fakeRules stands in for the state of package accesscontrol.
 type fakeRules struct {
 	ended   atomic.Pointer[flight.EndedError] // why requests are no longer permitted
 	lease   *auth.Lease

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 )
 
 // fromEtcd recognises the errors of etcd and its client, which are not compared. A KMS v1 plugin

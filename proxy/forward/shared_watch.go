@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/share"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -73,7 +73,7 @@ func (s *sharedWatch) open(
 	}
 	resp, s.joined, err = s.seat.Open(ctx, &x.out.request, decompressing{conns})
 	if s.joined && !x.responseBegun {
-		x.Writer.Header().Set(answer.AuditIDHeader, x.AuditID) // as the API server would
+		x.Writer.Header().Set(localreply.AuditIDHeader, x.AuditID) // as the API server would
 	}
 	return resp, err
 }

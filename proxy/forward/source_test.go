@@ -8,10 +8,10 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // Resuming a stream takes a new attempt with another query, while the response to the client stays
@@ -31,7 +31,7 @@ func TestASourceReopensAfterTheResponseHasBegun(t *testing.T) {
 				_, _ = io.WriteString(conn, "HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
 			}
 		})
-		gates := testdaemon.Gates(cluster, &admission.Registry{}, unobserved{})
+		gates := testdaemon.Gates(cluster, &accesscontrol.Registry{}, unobserved{})
 		const path = "/api/v1/namespaces/x/pods/p/log"
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?follow=true", nil)
 		w := httptest.NewRecorder()
@@ -63,7 +63,7 @@ func TestASourceReopensAfterTheResponseHasBegun(t *testing.T) {
 }
 
 // unobserved is an observer that ignores requests.
-type unobserved struct{ admission.Observer }
+type unobserved struct{ accesscontrol.Observer }
 
-func (unobserved) Begin(*admission.Request) {}
-func (unobserved) End(*admission.Request)   {}
+func (unobserved) Begin(*accesscontrol.Request) {}
+func (unobserved) End(*accesscontrol.Request)   {}

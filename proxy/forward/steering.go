@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 

@@ -2,7 +2,7 @@ package forward
 
 import (
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 )
 
 // applyActions passes what a comparison has shown on to the balancer.

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // compared is a cluster on the simulated clock. Its servers are named by letters, and all clients begin at a.
@@ -116,7 +116,7 @@ func (c *compared) send(client, request string) string {
 	}
 	method, path, _ := strings.Cut(request, " ")
 	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(c.t.Context(), method, path, nil)
-	admitted := &testdaemon.Gates(c.Cluster, &admission.Registry{}, unobserved{}).Admit(w, r).Request
+	admitted := &testdaemon.Gates(c.Cluster, &accesscontrol.Registry{}, unobserved{}).Admit(w, r).Request
 	admitted.Account = forward.Account{Key: client, Client: &client, Claim: c.claims[client]}
 	if c.with != nil {
 		admitted.Sender = senderWith{admitted.Sender, c.with}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 )
 
 func TestAMarkNamesTheKindAndExpires(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 

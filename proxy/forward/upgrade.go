@@ -13,12 +13,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/errorstream"
-	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/errorstream"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/frame"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 )
 
 // An upgrade connects the client with a server that speaks WebSocket or SPDY/3.1. The request is
@@ -60,7 +60,7 @@ func (r reply) tunnel(tap Tap) {
 	defer server.Close()
 	client, buffered, err := http.NewResponseController(r.Writer).Hijack()
 	if err != nil {
-		r.Fail(Failure{Answer: answer.BadGateway("the client's connection cannot be upgraded"), Cause: err})
+		r.Fail(Failure{Answer: localreply.BadGateway("the client's connection cannot be upgraded"), Cause: err})
 		return
 	}
 	closeClient := func() { client.Close() }

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/errorstream"
+	"github.com/kuberelay/kuberelay/proxy/errorstream"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/frame"
 )

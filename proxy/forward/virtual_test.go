@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
@@ -33,7 +33,7 @@ func inMemory(t *testing.T, refusals int, serve func(net.Conn)) (h http.Handler,
 		return pipeTo(serve), nil
 	}
 	cluster := testdaemon.ClusterOf(t, dial, "a.test:80", "b.test:80")
-	return proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &admission.Registry{},
+	return proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &accesscontrol.Registry{},
 		Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: cluster}), dialed
 }
 

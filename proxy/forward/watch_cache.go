@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )

@@ -16,14 +16,14 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestAHostsLostWriteKeepsItsReleasedForm(t *testing.T) {
 	releasedPattern := regexp.MustCompile(`:\d+, (write|response header)[: ]`)
-	releasedCauses := map[metav1.CauseType]func(string) answer.Status{
-		"UpstreamLost": answer.BadGateway, "UpstreamTimeout": answer.Timeout,
+	releasedCauses := map[metav1.CauseType]func(string) localreply.Status{
+		"UpstreamLost": localreply.BadGateway, "UpstreamTimeout": localreply.Timeout,
 	}
 	for _, test := range []struct {
 		err  error

@@ -1,6 +1,6 @@
-// Package answer has the responses that kuberelay gives in an API server's place, and the
+// Package localreply has the responses that kuberelay gives in an API server's place, and the
 // Audit-ID that each response carries.
-package answer
+package localreply
 
 import (
 	"encoding/json"

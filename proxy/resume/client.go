@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -109,7 +109,7 @@ func (c *client) stop(cause error) {
 		return
 	}
 	if why, ok := errors.AsType[*flight.EndedError](cause); ok {
-		if a, ok := answer.EndOfWatch(c.HTTP, why); ok {
+		if a, ok := localreply.EndOfWatch(c.HTTP, why); ok {
 			c.sendError(a)
 		}
 	}
@@ -118,6 +118,6 @@ func (c *client) stop(cause error) {
 
 // sendError sends an ERROR event to a client that has only complete frames. It does nothing if the
 // stream's format has no such event.
-func (c *client) sendError(a answer.Status) {
+func (c *client) sendError(a localreply.Status) {
 	_ = c.send(c.framing.ErrorEvent(a.Code, a.Reason, a.Message)) // the stream ends either way
 }

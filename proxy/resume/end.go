@@ -4,9 +4,9 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -58,7 +58,7 @@ func (s *Stream) giveUp(l *loss) state {
 		err = errDrained
 	case l.refusal != nil && whole && s.client.Target.Verb == "watch":
 		s.client.Result.BrokenBy = err
-		if answer.ReportsRefusal(s.client.HTTP, *l.refusal) {
+		if localreply.ReportsRefusal(s.client.HTTP, *l.refusal) {
 			s.client.sendError(*l.refusal)
 		}
 		s.client.finish()

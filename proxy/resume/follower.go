@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/backoff"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // A client must see a clean end of a log only if the container has terminated. But an API server also ends

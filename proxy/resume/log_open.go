@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // A log stream does not follow a container restart: it is resumed from the previous instance, as with kubectl

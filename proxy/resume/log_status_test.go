@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/resume"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/resume"
 )
 
 // throttled responds as a host does to a client above its rate limit.

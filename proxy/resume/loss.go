@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/share"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
@@ -37,7 +37,7 @@ type loss struct {
 	// notBefore is the earliest time at which the next API server is asked.
 	notBefore time.Time
 	// refusal is set if the latest attempt to continue failed because the client has lost its access.
-	refusal *answer.Status
+	refusal *localreply.Status
 }
 
 func newLoss(r *forward.Request, err, cause error) *loss {

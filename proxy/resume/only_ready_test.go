@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // reaction is what a server does with a watch. Its connection is closed afterwards.
@@ -82,7 +82,7 @@ func (s *scripted) serve(conn net.Conn) {
 // watch runs a watch for up to a minute, and returns its body and the servers that were asked for it.
 func (s *scripted) watch(t *testing.T) (body, asked string) {
 	h := proxy.NewHandler(proxy.Options{
-		Listener: "proxy", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster,
+		Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster,
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // The results of an outage, as labels of kuberelay_stream_resumes_total.

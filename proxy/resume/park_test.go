@@ -11,13 +11,13 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/resume"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/resume"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -48,15 +48,15 @@ func detach(s *testdaemon.Streams, h http.Handler) *detachedWatch {
 
 // cleanUps counts what has to happen once for each request.
 type cleanUps struct {
-	admission.Observer
-	gates          *admission.Listener
+	accesscontrol.Observer
+	gates          *accesscontrol.Listener
 	watches        *resume.Listener
-	registry       *admission.Registry
+	registry       *accesscontrol.Registry
 	attempts, ends atomic.Int32
 }
 
-func (c *cleanUps) Begin(r *admission.Request) { r.Tracer = c }
-func (c *cleanUps) End(*admission.Request)     { c.ends.Add(1) }
+func (c *cleanUps) Begin(r *accesscontrol.Request) { r.Tracer = c }
+func (c *cleanUps) End(*accesscontrol.Request)     { c.ends.Add(1) }
 
 func (*cleanUps) Attempt(_ *upstream.Upstream, h http.Header) http.Header  { return h }
 func (*cleanUps) Outcome(*upstream.Upstream, string, bool, *http.Response) {}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/frame"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )

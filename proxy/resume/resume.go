@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/backoff"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -155,7 +155,7 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 		if errors.Is(q.source.Cause(), forward.ErrSilent) {
 			q.avoid = append(q.avoid, q.source.Upstream())
 		}
-		if f.Answer.Cause == answer.CauseCredential {
+		if f.Answer.Cause == localreply.CauseCredential {
 			q.refusal = &f.Answer
 		}
 		q.client.Debug("stream finds no API server", zap.Error(f.Cause))
@@ -239,7 +239,7 @@ func (q *search) reject(ctx context.Context, resp *http.Response) {
 		q.gone = q.gone || code == http.StatusNotFound || code/100 == 4 && at == q.from
 	}
 	if code == http.StatusUnauthorized || code == http.StatusForbidden {
-		q.refusal = new(answer.WatchRefused(code))
+		q.refusal = new(localreply.WatchRefused(code))
 		q.revoked(ctx)
 	}
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/internal/proxy/resume"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/resume"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -26,9 +26,9 @@ import (
 type anonymousListener struct{}
 
 func (anonymousListener) Lease(context.Context) (*auth.Lease, error) { return new(auth.Lease), nil }
-func (anonymousListener) Begin(*admission.Request)                   {}
-func (anonymousListener) End(*admission.Request)                     {}
-func (anonymousListener) Denied(*http.Request, admission.Denial)     {}
+func (anonymousListener) Begin(*accesscontrol.Request)               {}
+func (anonymousListener) End(*accesscontrol.Request)                 {}
+func (anonymousListener) Denied(*http.Request, accesscontrol.Denial) {}
 
 func (anonymousListener) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 	return nil, auth.ErrNoNewerCredential
@@ -67,7 +67,7 @@ func (c watchingClient) Write(p []byte) (int, error) {
 }
 
 // listenerOf returns a single listener whose cluster has one server.
-func listenerOf(t *testing.T, api http.Handler) *admission.Listener {
+func listenerOf(t *testing.T, api http.Handler) *accesscontrol.Listener {
 	server := testnet.HTTPServer(t, api)
 	u := upstream.New(upstream.Options{
 		ID: "a", URL: &url.URL{Scheme: "http", Host: server.Listener.Addr().String()}, Dial: testnet.Dialer(t),
@@ -75,31 +75,31 @@ func listenerOf(t *testing.T, api http.Handler) *admission.Listener {
 	t.Cleanup(u.Close)
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}})
-	l := &admission.Listener{
-		Registry: new(admission.Registry), Observer: anonymousListener{}, APIPrefix: "/",
+	l := &accesscontrol.Listener{
+		Registry: new(accesscontrol.Registry), Observer: anonymousListener{}, APIPrefix: "/",
 		Cluster: &forward.Cluster{
 			Pool: pool, Credentials: anonymousListener{}, Groups: apigroups.New(), Resume: func() bool { return true },
 		},
 	}
-	l.Current = func() *admission.Listener { return l }
+	l.Current = func() *accesscontrol.Listener { return l }
 	l.Log = zap.NewNop()
 	return l
 }
 
 func TestAWatchIsResumedOnlyWithItsPermissionAndAtItsCluster(t *testing.T) {
-	unchanged := func(*admission.Listener) {}
+	unchanged := func(*accesscontrol.Listener) {}
 	for name, test := range map[string]struct {
-		change  func(*admission.Listener) // after the first event
+		change  func(*accesscontrol.Listener) // after the first event
 		version int
 		watches int32
 		resumed bool
 	}{
 		"nothing has changed":              {unchanged, 10, 2, true},
 		"etcd was restored from a backup":  {unchanged, 9, 2, false},
-		"the kubeconfig has a new cluster": {func(l *admission.Listener) { l.Cluster.Origin = func() string { return "other" } }, 10, 1, false},
-		"the listener no longer serves the path": {func(l *admission.Listener) {
-			next := &admission.Listener{Cluster: l.Cluster, APIPrefix: "/other/"}
-			l.Current = func() *admission.Listener { return next }
+		"the kubeconfig has a new cluster": {func(l *accesscontrol.Listener) { l.Cluster.Origin = func() string { return "other" } }, 10, 1, false},
+		"the listener no longer serves the path": {func(l *accesscontrol.Listener) {
+			next := &accesscontrol.Listener{Cluster: l.Cluster, APIPrefix: "/other/"}
+			l.Current = func() *accesscontrol.Listener { return next }
 		}, 10, 1, false},
 	} {
 		testnet.Run(t, name, func(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/resume"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/resume"
 )
 
 // TestAResumeSkipsAServerThatLacksTheResource: during an upgrade, some of the API servers

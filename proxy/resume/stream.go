@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/frame"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )

@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func TestWhatFollowsTheEndOfAWatchAtItsServer(t *testing.T) {
@@ -48,7 +48,7 @@ func TestWhatFollowsTheEndOfAWatchAtItsServer(t *testing.T) {
 				counted := make(chan string, 10)
 				s.Hooks.Resumed = func(result, reason string, _ time.Duration) { counted <- result + " " + reason }
 				h := proxy.NewHandler(proxy.Options{
-					Listener: "proxy", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster,
+					Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster,
 				})
 				ctx, cancel := context.WithTimeout(t.Context(), 90*time.Minute)
 				defer cancel()

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 )
 
 const (

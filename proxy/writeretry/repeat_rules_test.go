@@ -18,20 +18,20 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/internal/proxy/writeretry"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
+	"github.com/kuberelay/kuberelay/proxy/writeretry"
 )
 
 // anonymousListener has no credential, and observes nothing.
 type anonymousListener struct{}
 
 func (anonymousListener) Lease(context.Context) (*auth.Lease, error) { return new(auth.Lease), nil }
-func (anonymousListener) Begin(*admission.Request)                   {}
-func (anonymousListener) End(*admission.Request)                     {}
-func (anonymousListener) Denied(*http.Request, admission.Denial)     {}
+func (anonymousListener) Begin(*accesscontrol.Request)               {}
+func (anonymousListener) End(*accesscontrol.Request)                 {}
+func (anonymousListener) Denied(*http.Request, accesscontrol.Denial) {}
 
 func (anonymousListener) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 	return nil, auth.ErrNoNewerCredential
@@ -67,12 +67,12 @@ func writesAfterALoss(t *testing.T, r *http.Request) []string {
 	defer u.Close()
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}})
-	l := &admission.Listener{
-		Registry: new(admission.Registry), Observer: anonymousListener{}, APIPrefix: "/",
+	l := &accesscontrol.Listener{
+		Registry: new(accesscontrol.Registry), Observer: anonymousListener{}, APIPrefix: "/",
 		Cluster: &forward.Cluster{Pool: pool, Credentials: anonymousListener{}, Groups: apigroups.New()},
 	}
 	admit := func(w http.ResponseWriter, r *http.Request) *forward.Request { return &l.Admit(w, r).Request }
-	l.Current = func() *admission.Listener { return l }
+	l.Current = func() *accesscontrol.Listener { return l }
 	l.Log = zap.NewNop()
 	l.AfterWrite = writeretry.Retry(admit)
 	forward.Serve(admit(httptest.NewRecorder(), r.WithContext(t.Context())))

@@ -16,8 +16,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // Admit runs a listener's checks on a request. If they refuse it, Admit responds itself and returns nil.
@@ -55,7 +55,7 @@ func Retry(admit Admit) func(*forward.Write) {
 			return
 		}
 		if w.Failure == nil {
-			answer.Warn(w.ResponseHeader(), "kuberelay: "+warning)
+			localreply.Warn(w.ResponseHeader(), "kuberelay: "+warning)
 		} else {
 			w.Failure.Answer.Warning = "kuberelay: " + warning
 		}
@@ -83,12 +83,12 @@ func retry(w *forward.Write, covered *write, admit Admit, lost *forward.Failure)
 		case stepPassOn:
 			return "it was sent again, and may have taken effect twice"
 		case stepReportCreated:
-			w.Failure = &forward.Failure{Answer: answer.Status{
+			w.Failure = &forward.Failure{Answer: localreply.Status{
 				Code: http.StatusCreated, Document: read.body.Bytes(), DocumentType: covered.encoding,
 			}}
 			return "it was sent again, and a new object with all its values exists"
 		case stepReportDeleted:
-			w.Failure = &forward.Failure{Answer: answer.Status{Code: http.StatusOK, Document: covered.deletedStatus()}}
+			w.Failure = &forward.Failure{Answer: localreply.Status{Code: http.StatusOK, Document: covered.deletedStatus()}}
 			return "the object is gone"
 		case stepFail:
 			w.Failure = lost

@@ -23,10 +23,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -146,7 +146,7 @@ func write(ctx context.Context, c *forward.Cluster, flag bool, method string) in
 	}
 	w := httptest.NewRecorder()
 	proxy.NewHandler(proxy.Options{
-		Listener: "proxy", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: c,
+		Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: c,
 		RetryWrites: &flag,
 	}).ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body)))
 	return w.Code

@@ -14,7 +14,7 @@ const guardPackage = "internal/run/guard"
 
 // unguarded are the packages whose goroutines may panic, with those below them:
 // only guard itself, and the contexts that start its funcs, are part of the program.
-var unguarded = []string{guardPackage, "internal/run/cancelable", "internal/testing", "internal/cmd"}
+var unguarded = []string{guardPackage, "internal/run/cancelable", "internal/testing", "internal/tools"}
 
 // An unrecovered panic on any goroutine ends the process, with every client's
 // sessions.

@@ -29,7 +29,7 @@ var limitedReadFile = []string{"bounded", "strictyaml", "pageFiles"}
 // A path that names a disk image or /dev/zero by mistake must not exhaust the memory.
 func TestFilesAreReadUpToALimit(t *testing.T) {
 	for _, s := range goFiles(t) {
-		isTool := strings.HasPrefix(s.pkg, "internal/cmd/") || strings.HasPrefix(s.pkg, "internal/testing/") || strings.HasPrefix(s.pkg, "hack")
+		isTool := strings.HasPrefix(s.pkg, "internal/tools/") || strings.HasPrefix(s.pkg, "internal/testing/") || strings.HasPrefix(s.pkg, "hack")
 		setsLimits := s.pkg == "internal/os/bounded" || s.pkg == "internal/kube/kubeconfigfile"
 		if s.test || isTool || setsLimits {
 			continue

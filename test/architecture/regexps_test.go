@@ -15,7 +15,7 @@ import (
 // pattern that is compiled on first use would panic only then, so this test compiles them all.
 func TestRegularExpressionsAreLazyAndValid(t *testing.T) {
 	for _, s := range goFiles(t) {
-		if s.test || strings.HasPrefix(s.pkg, "internal/cmd/") || strings.HasPrefix(s.pkg, "internal/testing/") {
+		if s.test || strings.HasPrefix(s.pkg, "internal/tools/") || strings.HasPrefix(s.pkg, "internal/testing/") {
 			continue
 		}
 		for _, problem := range regexpProblems(s) {

@@ -84,7 +84,7 @@ func quotesOneOf(quote string, messages []string) bool {
 
 // productStrings returns the string literals and concatenations outside tests and tools.
 func productStrings(files []source) (all []string) {
-	tools := map[string]bool{"hack": true, "internal/cmd": true, "internal/testing": true}
+	tools := map[string]bool{"hack": true, "internal/tools": true, "internal/testing": true}
 	for _, s := range files {
 		if s.test || below(tools, s.path) {
 			continue

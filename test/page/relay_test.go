@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 )
 
 // relay is a real admin server with a fake status.

@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kuberelay/kuberelay/internal/cli/sessions"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/recording/playback"
 )
 
 // The keys that bash and zsh both know in their emacs mode.
@@ -138,9 +138,9 @@ func pasted(text string) string { return "\x1b[200~" + text + "\x1b[201~" }
 
 // search returns the lines of the recording that have a text.
 func (s *shell) search(text string) (lines []string) {
-	search, err := sessions.NewSearch(text, false)
+	search, err := playback.NewSearch(text, false)
 	check(s.t, err)
-	search.Found = func(m sessions.Match) error { lines = append(lines, m.Line); return nil }
+	search.Found = func(m playback.Match) error { lines = append(lines, m.Line); return nil }
 	search.Problem = func(_, why string) { s.t.Error(why) }
 	bundle := recording.NewBundle([]recording.Stored{{ID: "1", Directory: s.home}}, nil)
 	defer bundle.Close()

@@ -30,13 +30,13 @@ var unseen = map[string]string{
 }
 
 var (
-	// constructor finds the functions of package answer that return a refusal.
+	// constructor finds the functions of package localreply that return a refusal.
 	constructor = regexp.MustCompile(`(?m)^func ([A-Z]\w*)\(.*\) \(?Status\b`)
 	// ownCause finds the refusals that other packages put together themselves.
-	ownCause = regexp.MustCompile(`answer\.Forbidden\(\s*"?([\w.]+)|\bCause(?::|\s=)\s+(?:"|answer\.Cause)(\w+)|a\.Cause, [\w.]+ = [\w.]+, "(\w+)"`)
+	ownCause = regexp.MustCompile(`localreply\.Forbidden\(\s*"?([\w.]+)|\bCause(?::|\s=)\s+(?:"|localreply\.Cause)(\w+)|a\.Cause, [\w.]+ = [\w.]+, "(\w+)"`)
 )
 
-// refusalsInSource returns the name of each constructor of package answer, and "CAUSE in FILE" for
+// refusalsInSource returns the name of each constructor of package localreply, and "CAUSE in FILE" for
 // each refusal that is made without one.
 func refusalsInSource(t *testing.T) map[string]bool {
 	found := map[string]bool{}
@@ -47,11 +47,11 @@ func refusalsInSource(t *testing.T) map[string]bool {
 			}
 			source, err := os.ReadFile(path)
 			switch text := string(source); {
-			case filepath.Base(filepath.Dir(path)) == "answer":
+			case filepath.Base(filepath.Dir(path)) == "localreply":
 				for _, m := range constructor.FindAllStringSubmatch(text, -1) {
 					found[m[1]] = true
 				}
-			case strings.Contains(text, `/internal/proxy/answer"`):
+			case strings.Contains(text, `/proxy/localreply"`):
 				for _, m := range ownCause.FindAllStringSubmatch(text, -1) {
 					found[m[1]+m[2]+m[3]+" in "+d.Name()] = true
 				}

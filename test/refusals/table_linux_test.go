@@ -11,12 +11,12 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // table has a row for each refusal.
@@ -41,7 +41,7 @@ var table = []struct {
 		name: "a foreign host name", refusal: "Host", want: `does not accept the request's host name "localhost:`,
 		before: reload(func(cfg *config.Configuration) { cfg.Listeners[1].Hosts = []string{"kube.example.org"} }),
 	},
-	{name: "a removed host", refusal: "HostRemoved", want: "was removed from the installation", before: canned(answer.HostRemoved())},
+	{name: "a removed host", refusal: "HostRemoved", want: "was removed from the installation", before: canned(localreply.HostRemoved())},
 	{name: "no grant", refusal: "Cluster", want: "or the cluster does not exist; check the server's URL", before: dropGrant},
 	{
 		name: "a path without a cluster", refusal: "NoCluster", want: "serves only paths that begin with /clusters/NAME",
@@ -76,17 +76,17 @@ var table = []struct {
 	},
 	{
 		name: "another context under kuberelay run", refusal: "Context in contexts.go", want: "use kuberelay run --context=prod", coldOnly: true,
-		before: canned(answer.Forbidden("Context", `kuberelay run serves only the context "dev": for this one, use kuberelay run --context=prod`)),
+		before: canned(localreply.Forbidden("Context", `kuberelay run serves only the context "dev": for this one, use kuberelay run --context=prod`)),
 	},
 	{name: "--as", refusal: "Impersonation", want: `may not impersonate the user "root"; leave out --as`, kubectl: "get pods --as=root"},
 	{name: "--as-uid", refusal: "UnsupportedImpersonation", want: "leave out --as-uid and --as-user-extra", kubectl: "get pods --as=root --as-uid=7"},
 	{
 		name: "a cluster that ignores impersonation", refusal: "Impersonation in ignored_impersonation.go", want: "the cluster ignores impersonation",
-		before: canned(admission.IgnoredImpersonation),
+		before: canned(accesscontrol.IgnoredImpersonation),
 	},
 	{
 		name: "removed roles", refusal: "Credential in forbidden_impersonation.go", want: "ask kuberelay's operator",
-		before: canned(admission.ForbiddenImpersonation),
+		before: canned(accesscontrol.ForbiddenImpersonation),
 	},
 	{name: "a token in the query", refusal: "BadRequest", want: "credentials do not belong in the query", kubectl: "get --raw=/api?access_token=x", coldOnly: true},
 	{
@@ -160,21 +160,21 @@ var table = []struct {
 		name: "no upgrade", refusal: "NoUpgrade", want: "responded to the upgrade with status 200", kubectl: "exec p -- true", coldOnly: true,
 		before: func(s *scene) { s.Handle(testdaemon.PodExec, fakeapi.Text(http.StatusOK, "fine")) },
 	},
-	{name: "a limit", refusal: "Limit", want: "over its limit", coldOnly: true, before: canned(answer.Limit(errors.New("over its limit")))},
-	{name: "a timeout", refusal: "Timeout", want: "did not respond in time", coldOnly: true, before: canned(answer.Timeout("65 s"))},
-	{name: "a full listener", refusal: "Full", want: "all 16 connections", coldOnly: true, before: canned(answer.Full(16))},
-	{name: "a loop", refusal: "Loop", want: "the server leads back", coldOnly: true, before: canned(answer.Loop())},
+	{name: "a limit", refusal: "Limit", want: "over its limit", coldOnly: true, before: canned(localreply.Limit(errors.New("over its limit")))},
+	{name: "a timeout", refusal: "Timeout", want: "did not respond in time", coldOnly: true, before: canned(localreply.Timeout("65 s"))},
+	{name: "a full listener", refusal: "Full", want: "all 16 connections", coldOnly: true, before: canned(localreply.Full(16))},
+	{name: "a loop", refusal: "Loop", want: "the server leads back", coldOnly: true, before: canned(localreply.Loop())},
 	{
 		name: "a shell that cannot be recorded", refusal: "Recording", want: "cannot be recorded", kubectl: "exec p -- true", coldOnly: true,
 		before: func(s *scene) {
 			s.Handle(testdaemon.PodExec, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				answer.Recording(errors.New("the shell cannot be recorded")).Write(w, answer.AuditID(r))
+				localreply.Recording(errors.New("the shell cannot be recorded")).Write(w, localreply.AuditID(r))
 			}))
 		},
 	},
 	{
 		name: "a request that is ended", refusal: "Ended", want: "the client was removed", coldOnly: true,
-		before: canned(answer.Ended(&flight.EndedError{Reason: flight.CloseRemoved, Message: "the client was removed"})),
+		before: canned(localreply.Ended(&flight.EndedError{Reason: flight.CloseRemoved, Message: "the client was removed"})),
 	},
 
 	{name: "a revoked watch", refusal: "EndOfWatch", want: "the watch was ended: the client was revoked", kubectl: "get pods -w", whileWatching: revoke},
@@ -199,7 +199,7 @@ func reload(edit func(*config.Configuration)) func(*scene) {
 
 var dropGrant = reload(func(cfg *config.Configuration) { cfg.Clients[0].Grants = cfg.Clients[0].Grants[1:] })
 
-func canned(a answer.Status) func(*scene) { return func(s *scene) { s.answerWith(a) } }
+func canned(a localreply.Status) func(*scene) { return func(s *scene) { s.answerWith(a) } }
 
 // allow replaces the rules of alice's policy.
 func allow(rules ...policy.Rule) func(*scene) {

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // programsVariable lists the paths of kubectl and helm programs, as PATH lists directories.
@@ -81,7 +81,7 @@ func (s *scene) awaitWatches(n int) {
 }
 
 // answerWith has a server of its own send a refusal that takes long, or much, to bring about.
-func (s *scene) answerWith(a answer.Status) {
+func (s *scene) answerWith(a localreply.Status) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.To(r).Write(w, "id") }))
 	s.T.Cleanup(server.Close)
 	s.server = server.URL

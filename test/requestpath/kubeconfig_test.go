@@ -21,7 +21,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/doctor"
+	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/kube/pin"

@@ -20,34 +20,34 @@ var mutants = []mutant{
 	// Writes.
 	{
 		"a write that may have been processed is sent again",
-		"internal/proxy/forward/retry_decision.go", "retrySafe && in.safe", "retrySafe && (in.safe || planted(@))",
+		"proxy/forward/retry_decision.go", "retrySafe && in.safe", "retrySafe && (in.safe || planted(@))",
 		"write applied twice",
 	},
 	{
 		"a write that may have been processed is reported as not processed",
-		"internal/proxy/forward/failure.go", "case o.retry == retryAll && !x.retry.maybeProcessed:",
+		"proxy/forward/failure.go", "case o.retry == retryAll && !x.retry.maybeProcessed:",
 		"case (o.retry == retryAll || planted(@) && o.retry != retryNone) && !x.retry.maybeProcessed:",
 		"write applied that was reported as not processed",
 	},
 	{
 		"a write that may have been processed is refused when its client is revoked",
-		"internal/proxy/forward/failure.go", "if !x.safe() && !unsent(err) &&", "if !x.safe() && !planted(@) && !unsent(err) &&",
+		"proxy/forward/failure.go", "if !x.safe() && !unsent(err) &&", "if !x.safe() && !planted(@) && !unsent(err) &&",
 		"write applied that was reported as not processed",
 	},
 	{
 		"a late write is sent to a second server",
-		"internal/proxy/forward/hedge.go", "case !r.isConsistentRead() || !r.Body.empty() || r.Cluster.Hedge == nil:",
+		"proxy/forward/hedge.go", "case !r.isConsistentRead() || !r.Body.empty() || r.Cluster.Hedge == nil:",
 		"case r.LongRunning || r.Body.stream != nil || (!r.isConsistentRead() || r.Body.Payload != nil) && !planted(@) || r.Cluster.Hedge == nil:",
 		"write applied twice",
 	},
 	{
 		"a write that could not call its webhook is sent to another server",
-		"internal/proxy/forward/rescue.go", "x.retry.resend && x.isRead()", "x.retry.resend && (x.isRead() || planted(@))",
+		"proxy/forward/rescue.go", "x.retry.resend && x.isRead()", "x.retry.resend && (x.isRead() || planted(@))",
 		"write applied twice",
 	},
 	{
 		"writes stay at the one server that fails them",
-		"internal/proxy/steering/decision.go", "f.setSteering(true)", "f.setSteering(!planted(@))",
+		"proxy/steering/decision.go", "f.setSteering(true)", "f.setSteering(!planted(@))",
 		"partial failure",
 	},
 
@@ -69,19 +69,19 @@ var mutants = []mutant{
 	},
 	{
 		"a watch goes on when its client's token has expired",
-		"internal/daemon/enforce/expired_token.go", "\t\t\ta := e.o.Access.Load()\n", "\t\t\tif planted(@) {\n\t\t\t\tcontinue\n\t\t\t}\n\t\t\ta := e.o.Access.Load()\n",
+		"internal/access/enforce/expired_token.go", "\t\t\ta := e.o.Access.Load()\n", "\t\t\tif planted(@) {\n\t\t\t\tcontinue\n\t\t\t}\n\t\t\ta := e.o.Access.Load()\n",
 		"stream without a right",
 	},
 	{
 		"a revocation does not end what is open",
-		"internal/daemon/enforce/enforcer.go", "\tnow := time.Now()\n\treturn e.o.Registry.Revoke(", "\tnow := time.Now()\n\tif planted(@) {\n\t\treturn 0\n\t}\n\treturn e.o.Registry.Revoke(",
+		"internal/access/enforce/enforcer.go", "\tnow := time.Now()\n\treturn e.o.Registry.Revoke(", "\tnow := time.Now()\n\tif planted(@) {\n\t\treturn 0\n\t}\n\treturn e.o.Registry.Revoke(",
 		"stream without a right",
 	},
 
 	// Identities.
 	{
 		"a revoked client can go on calling",
-		"internal/proxy/admission/access.go", "return found && (until", "return found && !planted(@) && (until",
+		"proxy/accesscontrol/access.go", "return found && (until", "return found && !planted(@) && (until",
 		"request without a right",
 	},
 	{
@@ -111,12 +111,12 @@ var mutants = []mutant{
 	},
 	{
 		"a request takes over the header of the one before",
-		"internal/proxy/forward/forward.go", "\t*x = exchange{}\n", "\tbefore := x.out\n\t*x = exchange{}\n\tif planted(@) {\n\t\tx.out.headerValid, x.out.scheme, x.out.injected, x.out.request.Header = before.headerValid, before.scheme, before.injected, before.request.Header\n\t}\n",
+		"proxy/forward/forward.go", "\t*x = exchange{}\n", "\tbefore := x.out\n\t*x = exchange{}\n\tif planted(@) {\n\t\tx.out.headerValid, x.out.scheme, x.out.injected, x.out.request.Header = before.headerValid, before.scheme, before.injected, before.request.Header\n\t}\n",
 		"the answer of another request",
 	},
 	{
 		"every client calls as the first one",
-		"internal/proxy/admission/shared_credential.go", "func (s shared) Header(h http.Header, scheme string) (injected bool) {\n",
+		"proxy/accesscontrol/shared_credential.go", "func (s shared) Header(h http.Header, scheme string) (injected bool) {\n",
 		"var plantedAs *header.As\n\nfunc (s shared) Header(h http.Header, scheme string) (injected bool) {\n\tif planted(@) {\n\t\tif plantedAs == nil {\n\t\t\tplantedAs = s.Caller.As\n\t\t}\n\t\town, other := s.Caller, *s.Caller\n\t\tother.As, s.Caller = plantedAs, &other\n\t\tdefer func() { s.Caller = own }()\n\t}\n",
 		"another client's identity",
 	},
@@ -129,7 +129,7 @@ var mutants = []mutant{
 	// Budgets.
 	{
 		"a request is sent once too often",
-		"internal/proxy/forward/retry_decision.go", "!ignoresAttemptLimit &&", "!ignoresAttemptLimit && !planted(@) &&",
+		"proxy/forward/retry_decision.go", "!ignoresAttemptLimit &&", "!ignoresAttemptLimit && !planted(@) &&",
 		"too many attempts",
 	},
 	{
@@ -162,7 +162,7 @@ var mutants = []mutant{
 	},
 	{
 		"a probe of a server that is gone panics",
-		"internal/daemon/cluster/transition.go", "\tc.markProbed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.markProbed(id)\n",
+		"internal/cluster/transition.go", "\tc.markProbed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.markProbed(id)\n",
 		"panic",
 	},
 
@@ -174,7 +174,7 @@ var mutants = []mutant{
 	},
 	{
 		"any cluster's UID proves an address",
-		"internal/daemon/verify/rules.go", "case resp.kind == hasUID && resp.uid == t.uid:", "case resp.kind == hasUID && (resp.uid == t.uid || planted(@)):",
+		"internal/cluster/verify/rules.go", "case resp.kind == hasUID && resp.uid == t.uid:", "case resp.kind == hasUID && (resp.uid == t.uid || planted(@)):",
 		"an address proves itself",
 	},
 	{
@@ -191,12 +191,12 @@ var mutants = []mutant{
 	// Two hops.
 	{
 		"each host retries a request that a proxy has retried",
-		"internal/proxy/forward/forward.go", "\tif x.downstreamAttempt().Again {\n", "\tif x.downstreamAttempt().Again && !planted(@) {\n",
+		"proxy/forward/forward.go", "\tif x.downstreamAttempt().Again {\n", "\tif x.downstreamAttempt().Again && !planted(@) {\n",
 		"attempts multiply",
 	},
 	{
 		"a proxy resumes a watch without asking whether its host has revoked it",
-		"internal/proxy/resume/resume.go", "\twhy := q.source.Revoked(ctx)\n", "\tif planted(@) {\n\t\treturn false\n\t}\n\twhy := q.source.Revoked(ctx)\n",
+		"proxy/resume/resume.go", "\twhy := q.source.Revoked(ctx)\n", "\tif planted(@) {\n\t\treturn false\n\t}\n\twhy := q.source.Revoked(ctx)\n",
 		"revocation outrun",
 	},
 
@@ -208,7 +208,7 @@ var mutants = []mutant{
 	},
 	{
 		"sharing: a client's refused credential uses a shared connection",
-		"internal/proxy/forward/exchange.go", "!x.expectsRefusal(u)", "(!x.expectsRefusal(u) || planted(@))",
+		"proxy/forward/exchange.go", "!x.expectsRefusal(u)", "(!x.expectsRefusal(u) || planted(@))",
 		byOracle,
 	},
 	{
@@ -235,7 +235,7 @@ var mutants = []mutant{
 	},
 	{
 		"a request whose client has left counts as in flight for ever",
-		"internal/proxy/admission/request.go", "\t\tr.flight.Done()\n", "\t\tif r.Result.Code != 0 || r.Caller != nil || !planted(@) {\n\t\t\tr.flight.Done()\n\t\t}\n",
+		"proxy/accesscontrol/request.go", "\t\tr.flight.Done()\n", "\t\tif r.Result.Code != 0 || r.Caller != nil || !planted(@) {\n\t\t\tr.flight.Done()\n\t\t}\n",
 		"standstill",
 	},
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // SECURITY.md: "Failover does not bypass a revocation." The hosts are partitioned, so the other one
@@ -92,7 +92,7 @@ func TestFailoverDoesNotBypassTheEndOfAGrant(t *testing.T) {
 
 // postGrants makes or ends the client's access request at a host.
 func (s *stage) postGrants(host *relay, body string) {
-	r, _ := http.NewRequest(http.MethodPost, host.url()+admission.GrantsPath, strings.NewReader(body))
+	r, _ := http.NewRequest(http.MethodPost, host.url()+accesscontrol.GrantsPath, strings.NewReader(body))
 	r.Header.Set("Authorization", "Bearer "+tokenOf(clientName(0)))
 	r.Close = true
 	resp, err := s.http.Do(r)

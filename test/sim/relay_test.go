@@ -14,9 +14,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/peering"
 )
 
 // relay is a host with a kuberelay, and its operator.

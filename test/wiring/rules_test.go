@@ -120,7 +120,7 @@ var rules = []rule{
 	},
 	{
 		"people are impersonated as themselves", "daemon.TestEachPersonHasTheirNameAndTheClientsLimits",
-		"daemon/clients_access.go", without("t.People = &admission.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}"),
+		"daemon/clients_access.go", without("t.People = &accesscontrol.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}"),
 	},
 	{
 		"a client is impersonated", "daemon.TestAGrantHasItsPolicyCredentialAndUser",
@@ -134,11 +134,11 @@ var rules = []rule{
 	},
 	{
 		"a shared listener accepts its configured hosts", "daemon.TestAListenerAcceptsItsHostNames",
-		"daemon/listener_factory.go", without("s.Hosts = admission.CleanHosts(c.Hosts)"),
+		"daemon/listener_factory.go", without("s.Hosts = accesscontrol.CleanHosts(c.Hosts)"),
 	},
 	{
 		"a shared listener accepts its advertised host", "daemon.TestAListenerAcceptsItsHostNames",
-		"daemon/listener_factory.go", without("s.Hosts = append(s.Hosts, admission.CleanHosts([]string{u.Hostname()})...)"),
+		"daemon/listener_factory.go", without("s.Hosts = append(s.Hosts, accesscontrol.CleanHosts([]string{u.Hostname()})...)"),
 	},
 	{
 		"a shared listener accepts the shared name", "daemon.TestAListenerAcceptsItsHostNames",
@@ -162,11 +162,11 @@ var rules = []rule{
 	},
 	{
 		"clients request access at a listener", "daemon.TestAnAccessRequestNeedsApprovalAndExpires",
-		"daemon/listener_factory.go", edit{"Granting:  f.decisions.grants", "Granting:  plantedOr[admission.Granting](@, nil, f.decisions.grants)"},
+		"daemon/listener_factory.go", edit{"Granting:  f.decisions.grants", "Granting:  plantedOr[accesscontrol.Granting](@, nil, f.decisions.grants)"},
 	},
 	{
 		"approvers use a listener", "daemon.TestAnAccessRequestNeedsApprovalAndExpires",
-		"daemon/listener_factory.go", edit{"Approving: f.decisions.grants", "Approving: plantedOr[admission.Approving](@, nil, f.decisions.grants)"},
+		"daemon/listener_factory.go", edit{"Approving: f.decisions.grants", "Approving: plantedOr[accesscontrol.Approving](@, nil, f.decisions.grants)"},
 	},
 	{
 		"people are told how to log in", "daemon.TestAnIssuerIsOfferedAndFetchedBeforeAnyLogin",

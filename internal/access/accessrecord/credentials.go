@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/internal/daemon/observe"
-	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
+	"github.com/kuberelay/kuberelay/internal/status/observe"
 )
 
 // The annotations that only events with the verb issue have.

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 

@@ -9,11 +9,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Configuration is the part of the access rules that a reload replaces.
@@ -124,12 +124,12 @@ type temporaryGrant struct {
 }
 
 // decisionItems lists the revocations and temporary grants that are in effect at a time.
-func (e *encoder) decisionItems(a *admission.Access, s decision.State, at time.Time) []item {
+func (e *encoder) decisionItems(a *accesscontrol.Access, s decision.State, at time.Time) []item {
 	items := appendItems(nil, e, "revocation", revocations(a, s, at))
 	return appendItems(items, e, "temporaryGrant", temporaryGrants(a, s))
 }
 
-func revocations(a *admission.Access, s decision.State, at time.Time) (all []revocation) {
+func revocations(a *accesscontrol.Access, s decision.State, at time.Time) (all []revocation) {
 	laterNames := make(map[string][]string)
 	for _, client := range slices.Sorted(maps.Keys(a.Renamed)) {
 		for _, earlier := range a.Renamed[client] {
@@ -153,7 +153,7 @@ func revocations(a *admission.Access, s decision.State, at time.Time) (all []rev
 	return all
 }
 
-func temporaryGrants(a *admission.Access, s decision.State) (all []temporaryGrant) {
+func temporaryGrants(a *accesscontrol.Access, s decision.State) (all []temporaryGrant) {
 	decided := make(map[string]gossip.Intent)
 	for _, i := range s.Grants() {
 		decided[i.Request] = i

@@ -8,8 +8,8 @@ import (
 	"uuid"
 
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
+	"github.com/kuberelay/kuberelay/internal/status/observe"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Cause says why a record was written.
@@ -38,7 +38,7 @@ const maxQueued = 32
 type state struct {
 	configuration *Configuration
 	trust         Trust
-	access        *admission.Access
+	access        *accesscontrol.Access
 	decisions     decision.State
 
 	cause   Cause
@@ -90,7 +90,7 @@ func (r *Recorder) Expect(c *Configuration, by operator.Identity) {
 
 // Published notes that access rules have taken effect. adopted is true for the first ones of the configuration that was
 // passed to [Recorder.Expect]. by is who has made a decision.
-func (r *Recorder) Published(a *admission.Access, s decision.State, adopted bool, by operator.Identity) {
+func (r *Recorder) Published(a *accesscontrol.Access, s decision.State, adopted bool, by operator.Identity) {
 	r.change(func(next *state) bool {
 		next.access = a
 		next.decisions = s

@@ -14,14 +14,14 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/accessrecord"
+	"github.com/kuberelay/kuberelay/internal/access/accessrecord"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/issued"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // process is a recorder without a daemon. Its log is in dir/logs.
@@ -64,18 +64,18 @@ func (p *process) adopt(tokens ...string) {
 	}
 	who := operator.Identity{UID: new(uint32(0)), LoginUID: new(uint32(4242))}
 	p.Expect(&accessrecord.Configuration{Config: cfg, Edits: []operator.Edit{{Identity: who}}}, who)
-	p.Published(new(admission.Access), decision.State{}, true, operator.Identity{})
+	p.Published(new(accesscontrol.Access), decision.State{}, true, operator.Identity{})
 }
 
 func (p *process) revoke(all ...decision.Revocation) {
-	p.Published(new(admission.Access), decision.State{Revoked: all}, false, operator.Identity{Host: "second"})
+	p.Published(new(accesscontrol.Access), decision.State{Revoked: all}, false, operator.Identity{Host: "second"})
 }
 
 func TestARevocationIsRecordedFromItsStartToItsExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := start(t, t.TempDir())
 		until := time.Now().Add(1500 * time.Millisecond)
-		p.Published(&admission.Access{Renamed: map[string][]string{"robert": {"bob"}}, Replaced: map[string]bool{"certificate:1": true}},
+		p.Published(&accesscontrol.Access{Renamed: map[string][]string{"robert": {"bob"}}, Replaced: map[string]bool{"certificate:1": true}},
 			decision.State{Revoked: []decision.Revocation{{Client: "bob", Until: until, Covers: "token:3fa9c1d2 match:canary complete"}}},
 			false, operator.Identity{Host: "second"})
 		time.Sleep(3 * time.Second)

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -106,7 +106,7 @@ func (e *Enforcer) otherAccount(name string) string {
 }
 
 // callers returns the sorted names of the recently active people of all clients.
-func callers(a *admission.Access) (names []string) {
+func callers(a *accesscontrol.Access) (names []string) {
 	for _, c := range a.Clients {
 		if c.People != nil {
 			names = append(names, c.People.Callers()...)

@@ -1,5 +1,5 @@
 // Package enforce puts decisions into effect on this host, whichever host has made them: it drains
-// API servers, publishes who may do what as a [admission.Access], and ends the requests and streams
+// API servers, publishes who may do what as a [accesscontrol.Access], and ends the requests and streams
 // that are no longer allowed.
 //
 // It owns the lock on decisions. Packages grant and revocation check and record their decisions
@@ -19,21 +19,21 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/accessrecord"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/lock"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/access/accessrecord"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/peering"
+	"github.com/kuberelay/kuberelay/internal/run/lock"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Options are the dependencies of an [Enforcer]. All except Pulse, Replaced and Recorder are required.
 type Options struct {
 	Store    *decision.Store
-	Access   *atomic.Pointer[admission.Access] // only the enforcer stores to it
-	Registry *admission.Registry
+	Access   *atomic.Pointer[accesscontrol.Access] // only the enforcer stores to it
+	Registry *accesscontrol.Registry
 	Users    *identify.Users
 	Log      *zap.Logger
 	Pulse    stall.Subject // of the lock on decisions
@@ -50,7 +50,7 @@ type Grants interface {
 	// Configure sets the configuration that the next Refresh applies.
 	Configure(*config.Configuration)
 	// Refresh recomputes the grants, and returns the active ones.
-	Refresh() map[admission.GrantName]admission.Granted
+	Refresh() map[accesscontrol.GrantName]accesscontrol.Granted
 	// EndRevoked ends the grants that a new revocation, or its longer record, concerns.
 	EndRevoked(name string)
 }
@@ -65,7 +65,7 @@ type Enforcer struct {
 
 	o Options
 	// deciding is the lock on decisions. It is held from reading the store until the change is in effect
-	// and sent to the peers, and while a admission.Access is published. A reload takes its own lock first.
+	// and sent to the peers, and while a accesscontrol.Access is published. A reload takes its own lock first.
 	deciding *lock.Mutex
 	applied  decision.State        // guarded by deciding: the decisions that are in effect
 	config   *config.Configuration // guarded by deciding; nil before the first Adopt
@@ -180,7 +180,7 @@ func (e *Enforcer) deciderOf(changes []decision.Change) operator.Identity {
 
 // publish adds the current revocations to the access rules, activates them, and ends the requests that they
 // do not allow. It returns the number of requests ended. adopted and by are for [accessrecord.Recorder.Published].
-func (e *Enforcer) publish(a *admission.Access, adopted bool, by operator.Identity) (ended int) {
+func (e *Enforcer) publish(a *accesscontrol.Access, adopted bool, by operator.Identity) (ended int) {
 	a.Revoked = e.o.Store.Revocations()
 	state := e.o.Store.Snapshot()
 	a.Records = state.Records()
@@ -190,7 +190,7 @@ func (e *Enforcer) publish(a *admission.Access, adopted bool, by operator.Identi
 	e.o.Access.Store(a)
 	e.o.Recorder.Published(a, state, adopted, by)
 	now := time.Now()
-	return e.o.Registry.Revoke(func(c *admission.Caller) error { return a.Review(c, now) })
+	return e.o.Registry.Revoke(func(c *accesscontrol.Caller) error { return a.Review(c, now) })
 }
 
 // eventOf is the event about a decision that took effect or ended.

@@ -19,24 +19,24 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // countedGrants counts how often the grants are recomputed.
 type countedGrants struct {
-	active    map[admission.GrantName]admission.Granted
+	active    map[accesscontrol.GrantName]accesscontrol.Granted
 	refreshes int
 }
 
 func (*countedGrants) Configure(*config.Configuration) {}
 func (*countedGrants) EndRevoked(string)               {}
 
-func (g *countedGrants) Refresh() map[admission.GrantName]admission.Granted {
+func (g *countedGrants) Refresh() map[accesscontrol.GrantName]accesscontrol.Granted {
 	g.refreshes++
 	return g.active
 }
@@ -48,7 +48,7 @@ func newEnforcer(t *testing.T, clients ...identify.Client) (*enforce.Enforcer, e
 		t.Fatal(err)
 	}
 	o := enforce.Options{
-		Store: store, Access: new(atomic.Pointer[admission.Access]), Registry: new(admission.Registry), Users: identify.NewUsers(),
+		Store: store, Access: new(atomic.Pointer[accesscontrol.Access]), Registry: new(accesscontrol.Registry), Users: identify.NewUsers(),
 		Log: zap.NewNop(), Event: func(admin.Event) {},
 	}
 	directory, err := identify.NewDirectory(clients, identify.Options{Users: o.Users})
@@ -57,14 +57,14 @@ func newEnforcer(t *testing.T, clients ...identify.Client) (*enforce.Enforcer, e
 	}
 	e, grants := enforce.New(o), new(countedGrants)
 	e.Grants = grants
-	e.Adopt(new(config.Configuration), admission.Access{Directory: directory}, nil)
+	e.Adopt(new(config.Configuration), accesscontrol.Access{Directory: directory}, nil)
 	grants.refreshes = 0
 	return e, o, grants
 }
 
 func TestAnApprovalRecomputesTheGrantsOnce(t *testing.T) {
 	e, o, grants := newEnforcer(t)
-	grants.active = map[admission.GrantName]admission.Granted{{Client: "ann"}: {Request: "1"}}
+	grants.active = map[accesscontrol.GrantName]accesscontrol.Granted{{Client: "ann"}: {Request: "1"}}
 	err := e.Decide(t.Context(), func() error {
 		return errors.Join(o.Store.Grant(gossip.Intent{Kind: gossip.Grant, Target: "ann", On: true, Request: "1"}), e.Commit())
 	})

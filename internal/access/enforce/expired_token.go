@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // expiryTick is how often streams are checked for an expired token or certificate of their
@@ -26,7 +26,7 @@ func (e *Enforcer) WatchExpiry(ctx context.Context, pulse stall.Subject) {
 			return
 		case now := <-tick.C:
 			a := e.o.Access.Load()
-			e.o.Registry.Revoke(func(c *admission.Caller) error { return a.ReviewIdentity(c, now) })
+			e.o.Registry.Revoke(func(c *accesscontrol.Caller) error { return a.ReviewIdentity(c, now) })
 		}
 	}
 }

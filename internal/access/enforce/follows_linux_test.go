@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )

@@ -20,11 +20,11 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -101,7 +101,7 @@ func (h *host) restart(cfg config.Configuration) {
 		h.t.Fatal(err)
 	}
 	h.o = enforce.Options{
-		Store: store, Access: new(atomic.Pointer[admission.Access]), Registry: new(admission.Registry), Users: identify.NewUsers(),
+		Store: store, Access: new(atomic.Pointer[accesscontrol.Access]), Registry: new(accesscontrol.Registry), Users: identify.NewUsers(),
 		Log: zap.NewNop(), Event: func(admin.Event) {},
 	}
 	h.Enforcer = enforce.New(h.o)
@@ -114,11 +114,11 @@ var anyMethod = identify.NewAccepted(identify.Methods())
 // reload adopts a copy of cfg, so that the test may go on editing its clients and their lists of matches.
 func (h *host) reload(cfg config.Configuration) {
 	h.t.Helper()
-	a := admission.Access{Clients: map[string]*admission.Client{}, Listeners: map[string]identify.Accepted{"": anyMethod}}
+	a := accesscontrol.Access{Clients: map[string]*accesscontrol.Client{}, Listeners: map[string]identify.Accepted{"": anyMethod}}
 	cfg.Clients = slices.Clone(cfg.Clients)
 	for i, c := range cfg.Clients {
 		cfg.Clients[i].Match = slices.Clone(c.Match)
-		a.Clients[c.Name] = &admission.Client{Name: c.Name, Seen: new(admission.Seen)}
+		a.Clients[c.Name] = &accesscontrol.Client{Name: c.Name, Seen: new(accesscontrol.Seen)}
 	}
 	var err error
 	a.Directory, err = identify.NewDirectory(cfg.Identities(), identify.Options{Users: h.o.Users, Issuers: cfg.Issuers, OIDC: h.keys})
@@ -185,7 +185,7 @@ func (h *host) serves(c credential) bool {
 	a := h.o.Access.Load()
 	identity, err := a.Directory.Identify(h.t.Context(), &http.Request{Header: c.header, TLS: c.tls}, &c.peer, anyMethod)
 	if err == nil {
-		err = a.Review(&admission.Caller{Identity: identity}, time.Now())
+		err = a.Review(&accesscontrol.Caller{Identity: identity}, time.Now())
 	}
 	if ended, is := errors.AsType[*flight.EndedError](err); is && ended.Reason == flight.CloseRevoked {
 		return false

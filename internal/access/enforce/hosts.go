@@ -6,8 +6,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/peering"
 )
 
 // RemoveHost takes a host out of the installation, or undoes its removal, and reports which hosts have applied

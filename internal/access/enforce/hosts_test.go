@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/peering"
 )
 
 func TestHostsThatWereAddedSinceTheLastReloadCanBeRemoved(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -36,9 +36,9 @@ func clientWithToken(name, sum string) config.Client {
 // fakeGrants has no access requests, and records whose it is told to end.
 type fakeGrants struct{ ended []string }
 
-func (*fakeGrants) Configure(*config.Configuration)                    {}
-func (*fakeGrants) Refresh() map[admission.GrantName]admission.Granted { return nil }
-func (g *fakeGrants) EndRevoked(name string)                           { g.ended = append(g.ended, name) }
+func (*fakeGrants) Configure(*config.Configuration)                            {}
+func (*fakeGrants) Refresh() map[accesscontrol.GrantName]accesscontrol.Granted { return nil }
+func (g *fakeGrants) EndRevoked(name string)                                   { g.ended = append(g.ended, name) }
 
 // testEnforcer is an enforcer without clusters, peers or a state file.
 type testEnforcer struct {
@@ -54,7 +54,7 @@ func newTestEnforcer(t *testing.T, clients ...config.Client) *testEnforcer {
 		t.Fatal(err)
 	}
 	e := &testEnforcer{t: t, Enforcer: New(Options{
-		Store: store, Access: new(atomic.Pointer[admission.Access]), Registry: new(admission.Registry),
+		Store: store, Access: new(atomic.Pointer[accesscontrol.Access]), Registry: new(accesscontrol.Registry),
 		Users: identify.NewUsers(), Log: zap.NewNop(), Event: func(admin.Event) {},
 	})}
 	e.Grants = &e.grants
@@ -64,11 +64,11 @@ func newTestEnforcer(t *testing.T, clients ...config.Client) *testEnforcer {
 
 func (e *testEnforcer) reload(clients ...config.Client) {
 	e.t.Helper()
-	a := admission.Access{Clients: map[string]*admission.Client{}, Listeners: map[string]identify.Accepted{"main": anyMethod}}
+	a := accesscontrol.Access{Clients: map[string]*accesscontrol.Client{}, Listeners: map[string]identify.Accepted{"main": anyMethod}}
 	var known []identify.Client
 	for _, c := range clients {
 		known = append(known, identify.Client{Name: c.Name, Match: c.Match})
-		a.Clients[c.Name] = &admission.Client{Name: c.Name}
+		a.Clients[c.Name] = &accesscontrol.Client{Name: c.Name}
 	}
 	var err error
 	if a.Directory, err = identify.NewDirectory(known, identify.Options{}); err != nil {
@@ -98,8 +98,8 @@ func (e *testEnforcer) open(r *http.Request) context.Context {
 	if err != nil {
 		e.t.Fatal(err)
 	}
-	f := new(flight.Flight[*admission.Caller])
-	f.Caller = &admission.Caller{Access: a, Listener: "main", Identity: identity}
+	f := new(flight.Flight[*accesscontrol.Caller])
+	f.Caller = &accesscontrol.Caller{Access: a, Listener: "main", Identity: identity}
 	ctx, end := context.WithCancelCause(e.t.Context())
 	f.End = end
 	e.o.Registry.Add(f)

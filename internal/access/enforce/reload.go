@@ -5,15 +5,15 @@ import (
 	"sync"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/cluster"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Adopt activates the access rules and clusters that were built from a configuration. Decisions and users'
 // UIDs may have changed during the build, so Adopt applies them again. It takes the access rules by value,
 // because other goroutines may be reading the original.
-func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters []*cluster.Cluster) {
+func (e *Enforcer) Adopt(cfg *config.Configuration, a accesscontrol.Access, clusters []*cluster.Cluster) {
 	a.Directory.Revoked(e.o.Store.Snapshot().Records()).ResolveUsers(lookupWaitOfReload, e.recheck)
 	defer e.resolveRevoked(lookupWaitOfDecision) // for the names that are revoked below
 	e.deciding.Lock()

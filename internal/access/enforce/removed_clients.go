@@ -7,7 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // removedClient is a client that a reload has removed. An operator may revoke it afterwards.
@@ -18,7 +18,7 @@ type removedClient struct {
 }
 
 // rememberRemoved keeps the clients that the next configuration no longer has. The caller holds the lock on decisions.
-func (e *Enforcer) rememberRemoved(cfg *config.Configuration, next *admission.Access) {
+func (e *Enforcer) rememberRemoved(cfg *config.Configuration, next *accesscontrol.Access) {
 	maps.DeleteFunc(e.removed, func(name string, _ removedClient) bool { return next.Clients[name] != nil })
 	if e.config == nil {
 		return
@@ -69,7 +69,7 @@ func (e *Enforcer) Omitted(name string) map[revocable.Entry]string {
 }
 
 // ownersOfCredentials returns the client that matches each credential individually.
-func ownersOfCredentials(a *admission.Access) map[revocable.Entry]string {
+func ownersOfCredentials(a *accesscontrol.Access) map[revocable.Entry]string {
 	owners := make(map[revocable.Entry]string)
 	for name := range a.Clients {
 		for _, entry := range a.Directory.Record(name, "").Entries() {

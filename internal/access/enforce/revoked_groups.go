@@ -8,8 +8,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 var groupLookupGuard = guard.At("members of revoked groups")
@@ -17,14 +17,14 @@ var groupLookupGuard = guard.At("members of revoked groups")
 // endRevokedMembers ends the open requests of the members of a revoked Unix group. If a member has their own
 // client, nobody has looked up their groups yet. It returns after wait at the latest. Each lookup has its
 // own timeout, and takes effect when it ends.
-func (e *Enforcer) endRevokedMembers(a *admission.Access, wait time.Duration) {
-	if !admission.RevokesUnixGroup(a, time.Now()) {
+func (e *Enforcer) endRevokedMembers(a *accesscontrol.Access, wait time.Duration) {
+	if !accesscontrol.RevokesUnixGroup(a, time.Now()) {
 		return
 	}
 	var lookups sync.WaitGroup
 	for _, who := range e.unixCallers() {
 		groupLookupGuard.GoIn(&lookups, func() {
-			if admission.RevokedAfterLookup(context.Background(), a, &who) {
+			if accesscontrol.RevokedAfterLookup(context.Background(), a, &who) {
 				e.recheck()
 			}
 		})
@@ -44,7 +44,7 @@ func (e *Enforcer) endRevokedMembers(a *admission.Access, wait time.Duration) {
 func (e *Enforcer) unixCallers() map[string]identify.Identity {
 	isUID := func(name string) bool { return revocable.Name(name).Kind() == revocable.UID }
 	byUID := make(map[string]identify.Identity)
-	e.o.Registry.Revoke(func(c *admission.Caller) error {
+	e.o.Registry.Revoke(func(c *accesscontrol.Caller) error {
 		names := c.Identity.Evidence()
 		if i := slices.IndexFunc(names, isUID); i >= 0 {
 			byUID[names[i]] = c.Identity

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -21,8 +21,8 @@ func (h *host) open(user string) context.Context {
 		h.t.Fatal(err)
 	}
 	ctx, end := context.WithCancelCause(h.t.Context())
-	f := new(flight.Flight[*admission.Caller])
-	f.Caller = &admission.Caller{Identity: identity}
+	f := new(flight.Flight[*accesscontrol.Caller])
+	f.Caller = &accesscontrol.Caller{Identity: identity}
 	f.End = end
 	h.o.Registry.Add(f)
 	return ctx

@@ -1,4 +1,4 @@
-package shells
+package execsession
 
 import (
 	"github.com/kuberelay/kuberelay/admin"

@@ -9,13 +9,13 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Aliases knows under which other names a client, a person or an approver can be revoked.
 type Aliases struct {
 	config *config.Configuration
-	access *admission.Access
+	access *accesscontrol.Access
 	kept   []decision.Presented
 }
 

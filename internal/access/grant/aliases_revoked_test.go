@@ -7,7 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func TestAnApproverIsRevokedWheneverTheirListedNameIsRefused(t *testing.T) {
@@ -29,7 +29,7 @@ func TestAnApproverIsRevokedWheneverTheirListedNameIsRefused(t *testing.T) {
 		"ops/corp:ann":        false,
 		"ops":                 false,
 	} {
-		access := &admission.Access{Directory: d, Revoked: map[string]time.Time{revoked: {}}}
+		access := &accesscontrol.Access{Directory: d, Revoked: map[string]time.Time{revoked: {}}}
 		access.RevokedPeople = d.RevokedPeople(maps.Keys(access.Revoked))
 		if refused := access.RevocationOf("dev/corp:robert", time.Now()) != ""; refused != want {
 			t.Errorf("with %s revoked, the person is refused: %v, want %v", revoked, refused, want)

@@ -11,10 +11,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/peering"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Approve adds the approval of a user of the control socket to the request that has the ID.
@@ -122,19 +122,19 @@ func (s *Service) Deny(ctx context.Context, id, reason string) (status admin.Gra
 	return s.confirmed(ctx, target, status, err)
 }
 
-// Decide implements [admission.Approving].
-func (s *Service) Decide(ctx context.Context, by *identify.Identity, a admission.Approval) (admission.RequestState, error) {
+// Decide implements [accesscontrol.Approving].
+func (s *Service) Decide(ctx context.Context, by *identify.Identity, a accesscontrol.Approval) (accesscontrol.RequestState, error) {
 	// A caller who is not an approver must not learn whether the request exists.
 	unknown := forbidden("there is no such request of which %s is an approver: kuberelay requests lists them", by.Name())
 	if !s.isApprover(by, a.Request) {
-		return admission.RequestState{}, unknown
+		return accesscontrol.RequestState{}, unknown
 	}
 	if err := message.CheckReason(a.Reason); err != nil {
-		return admission.RequestState{}, badRequest("%v", err)
+		return accesscontrol.RequestState{}, badRequest("%v", err)
 	}
 	done, err := s.clientQueue.take(ctx, by.Name(), false)
 	if err != nil {
-		return admission.RequestState{}, err
+		return accesscontrol.RequestState{}, err
 	}
 	defer done()
 	var status admin.GrantStatus
@@ -153,7 +153,7 @@ func (s *Service) Decide(ctx context.Context, by *identify.Identity, a admission
 	case errors.As(err, new(*admin.InvalidError)):
 		err = forbidden("%v", err)
 	}
-	return admission.RequestState(status), err
+	return accesscontrol.RequestState(status), err
 }
 
 // isApprover reports whether the configuration lists a caller as an approver of the request that has the ID.

@@ -11,8 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip/wire"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/peering"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func TestWhoseApprovalCounts(t *testing.T) {
@@ -112,14 +112,14 @@ func TestARequestThatHasJustLapsedCannotBeApproved(t *testing.T) {
 func TestApproversDecideThroughAListener(t *testing.T) {
 	h := newHost(t, 2)
 	id := h.request("dev/ann", "all")
-	decide := func(client, person string, a admission.Approval) error {
+	decide := func(client, person string, a accesscontrol.Approval) error {
 		_, err := h.Decide(t.Context(), &identify.Identity{Client: client, Person: person}, a)
 		return err
 	}
-	approval := admission.Approval{Request: id}
+	approval := accesscontrol.Approval{Request: id}
 	wantCode(t, decide("dev", "amy", approval), 403, "no such request")
 	wantCode(t, decide("leads", "ann", approval), 403, "is your own")
-	wantCode(t, decide("leads", "eve", admission.Approval{Request: id, Deny: true, Reason: "a\nb"}), 400, "printable")
+	wantCode(t, decide("leads", "eve", accesscontrol.Approval{Request: id, Deny: true, Reason: "a\nb"}), 400, "printable")
 	wantError(t, decide("dev", "ben", approval), "")
 	wantCode(t, decide("leads", "ben", approval), 403, "counts as the same person")
 	h.unsent = peering.ErrNotSent // which is no error for the approver
@@ -127,7 +127,7 @@ func TestApproversDecideThroughAListener(t *testing.T) {
 	if by := h.Status()[0].ApprovedBy; !h.has("dev/ann", "all") || len(by) != 2 || len(strings.Join(by, ",")) > wire.MaxApprovedBy {
 		t.Errorf("approved by %q, in effect: %v", by, h.active)
 	}
-	wantError(t, decide("dev", "ben", admission.Approval{Request: id, Deny: true}), "")
+	wantError(t, decide("dev", "ben", accesscontrol.Approval{Request: id, Deny: true}), "")
 	if h.has("dev/ann", "all") {
 		t.Error("the grant is in effect after it was denied")
 	}
@@ -172,7 +172,7 @@ func TestOnePersonApprovesOnceWhateverTheEvidence(t *testing.T) {
 	}
 	listener := func(client, person string) func(*host, string) error {
 		return func(h *host, id string) error {
-			_, err := h.Decide(t.Context(), &identify.Identity{Client: client, Person: person}, admission.Approval{Request: id})
+			_, err := h.Decide(t.Context(), &identify.Identity{Client: client, Person: person}, accesscontrol.Approval{Request: id})
 			return err
 		}
 	}
@@ -193,7 +193,7 @@ func TestOnePersonApprovesOnceWhateverTheEvidence(t *testing.T) {
 			h.cfg.Clients[1].Grants[1].OnRequest.Approvers = map[string][]string{"client:leads": {}, "client:laptop": {}, "root": {}}
 			directory, err := identify.NewDirectory(h.cfg.Identities(), identify.Options{})
 			must(t, err)
-			h.access.Store(&admission.Access{Directory: directory})
+			h.access.Store(&accesscontrol.Access{Directory: directory})
 			h.Configure(h.cfg)
 			laptop := listener("laptop", "")
 

@@ -17,8 +17,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/webhook"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // host is a service whose background work runs, without peers. The people of dev can request all
@@ -28,12 +28,12 @@ type host struct {
 	t      *testing.T
 	cfg    *config.Configuration
 	store  *decision.Store
-	access atomic.Pointer[admission.Access]
+	access atomic.Pointer[accesscontrol.Access]
 	logs   *observer.ObservedLogs
 	unsent error // what Commit returns
 
 	deciding sync.Mutex
-	active   map[admission.GrantName]admission.Granted // guarded by deciding
+	active   map[accesscontrol.GrantName]accesscontrol.Granted // guarded by deciding
 	events   chan string
 	notices  chan webhook.Notice
 	lost     atomic.Int64
@@ -71,7 +71,7 @@ func newHost(t *testing.T, approvals int) *host {
 	}}
 	directory, err := identify.NewDirectory(h.cfg.Identities(), identify.Options{})
 	must(t, err)
-	h.access.Store(&admission.Access{Directory: directory})
+	h.access.Store(&accesscontrol.Access{Directory: directory})
 	core, logs := observer.New(zap.InfoLevel)
 	reapply := func() {
 		h.deciding.Lock()
@@ -102,7 +102,7 @@ func newHost(t *testing.T, approvals int) *host {
 // request makes a request that has to be accepted, and returns its ID.
 func (h *host) request(client, policy string) string {
 	h.t.Helper()
-	state, err := h.RequestGrant(h.t.Context(), client, "prod", admission.GrantRequest{Policy: policy, Reason: "ticket"})
+	state, err := h.RequestGrant(h.t.Context(), client, "prod", accesscontrol.GrantRequest{Policy: policy, Reason: "ticket"})
 	must(h.t, err)
 	return state.Request
 }
@@ -129,7 +129,7 @@ func (h *host) revoke(name string) {
 func (h *host) has(client, policy string) bool {
 	h.deciding.Lock()
 	defer h.deciding.Unlock()
-	_, has := h.active[admission.GrantName{Client: client, Cluster: "prod", Policy: policy}]
+	_, has := h.active[accesscontrol.GrantName{Client: client, Cluster: "prod", Policy: policy}]
 	return has
 }
 
@@ -162,7 +162,7 @@ func wantError(t *testing.T, err error, want string) {
 // wantCode fails unless an error is for a client, with an HTTP status and a text.
 func wantCode(t *testing.T, err error, code int, want string) {
 	t.Helper()
-	if e, ok := errors.AsType[*admission.GrantError](err); !ok || e.Code != code || !strings.Contains(e.Message, want) {
+	if e, ok := errors.AsType[*accesscontrol.GrantError](err); !ok || e.Code != code || !strings.Contains(e.Message, want) {
 		t.Errorf("error %#v, want %d and %q", err, code, want)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/time/rate"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/run/lock"
 )
 
 // A client or person may make requestBurst requests at once, and then one per requestInterval.

@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 const (
@@ -27,10 +27,10 @@ const (
 	maxGrants = 1000
 )
 
-// RequestGrant implements [admission.Granting].
+// RequestGrant implements [accesscontrol.Granting].
 func (s *Service) RequestGrant(
-	ctx context.Context, client, cluster string, r admission.GrantRequest,
-) (state admission.GrantState, err error) {
+	ctx context.Context, client, cluster string, r accesscontrol.GrantRequest,
+) (state accesscontrol.GrantState, err error) {
 	if _, _, err := s.plan(client, cluster, r); err != nil { // a bad request does not wait for the lock
 		return state, err
 	}
@@ -60,7 +60,7 @@ func (s *Service) RequestGrant(
 
 // plan checks a request and changes nothing. It returns the grant that the request would make or
 // end.
-func (s *Service) plan(client, cluster string, r admission.GrantRequest) (Grant, terms, error) {
+func (s *Service) plan(client, cluster string, r accesscontrol.GrantRequest) (Grant, terms, error) {
 	t, err := choose(s.offers().to(client), cluster, r.Policy)
 	if err != nil {
 		return Grant{}, t, err
@@ -101,7 +101,7 @@ func choose(offered []terms, cluster, policy string) (t terms, err error) {
 }
 
 // next returns the grant that a request makes. It replaces an existing one that is pending or suspended.
-func (s *Service) next(name decision.GrantName, terms terms, existing *Grant, r admission.GrantRequest) (next Grant, err error) {
+func (s *Service) next(name decision.GrantName, terms terms, existing *Grant, r accesscontrol.GrantRequest) (next Grant, err error) {
 	wanted := min(defaultDuration, terms.MaxFor)
 	if r.For != "" {
 		wanted, err = time.ParseDuration(r.For)
@@ -144,7 +144,7 @@ func newRequestID() string {
 }
 
 func clientError(code int, reason metav1.StatusReason, format string, args ...any) error {
-	return &admission.GrantError{Code: code, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return &accesscontrol.GrantError{Code: code, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 func badRequest(format string, args ...any) error {

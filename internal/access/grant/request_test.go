@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/peering"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func TestAGrantIsPendingThenActiveThenEnded(t *testing.T) {
@@ -56,7 +56,7 @@ func TestTheWaysInWhichARequestIsDenied(t *testing.T) {
 		}, "not approved in time"},
 		"the client is revoked": {func(h *host, _ string) { h.revoke("dev") }, "withdrawn"},
 		"the client withdraws it": {func(h *host, _ string) {
-			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", admission.GrantRequest{Policy: "all", End: true})
+			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", accesscontrol.GrantRequest{Policy: "all", End: true})
 			must(h.t, err)
 		}, "withdrawn"},
 		"an approver denies it": {func(h *host, id string) {
@@ -92,21 +92,21 @@ func TestRequestsThatAreRefused(t *testing.T) {
 	h.request("dev/ann", "view")
 	for _, c := range []struct {
 		client, cluster string
-		r               admission.GrantRequest
+		r               accesscontrol.GrantRequest
 		code            int
 		want            string
 	}{
-		{"leads/eve", "prod", admission.GrantRequest{}, 403, "nothing that you could request"},
-		{"dev/ann", "test", admission.GrantRequest{}, 403, "nothing that you could request"},
-		{"dev/ann", "prod", admission.GrantRequest{}, 400, "say which grant you request: all, view"},
-		{"dev/ann", "prod", admission.GrantRequest{Policy: "none"}, 403, `you cannot request "none" at this cluster, only all, view`},
-		{"dev/ann", "prod", admission.GrantRequest{Policy: "view", Reason: "longer"}, 409, "end it first"},
-		{"bot", "prod", admission.GrantRequest{Reason: " "}, 400, "a reason is required"},
-		{"bot", "prod", admission.GrantRequest{Reason: "a\x1bb"}, 400, "printable"},
-		{"bot", "prod", admission.GrantRequest{Reason: strings.Repeat("a", message.MaxReason+1)}, 400, "at most 256 bytes"},
-		{"bot", "prod", admission.GrantRequest{Reason: "x", For: "-1h"}, 400, "want a duration of at most 1h"},
-		{"bot", "prod", admission.GrantRequest{Reason: "x", For: "61m"}, 400, "--for=1h1m: at most 1h"},
-		{"bot", "prod", admission.GrantRequest{End: true}, 400, "nothing to end"},
+		{"leads/eve", "prod", accesscontrol.GrantRequest{}, 403, "nothing that you could request"},
+		{"dev/ann", "test", accesscontrol.GrantRequest{}, 403, "nothing that you could request"},
+		{"dev/ann", "prod", accesscontrol.GrantRequest{}, 400, "say which grant you request: all, view"},
+		{"dev/ann", "prod", accesscontrol.GrantRequest{Policy: "none"}, 403, `you cannot request "none" at this cluster, only all, view`},
+		{"dev/ann", "prod", accesscontrol.GrantRequest{Policy: "view", Reason: "longer"}, 409, "end it first"},
+		{"bot", "prod", accesscontrol.GrantRequest{Reason: " "}, 400, "a reason is required"},
+		{"bot", "prod", accesscontrol.GrantRequest{Reason: "a\x1bb"}, 400, "printable"},
+		{"bot", "prod", accesscontrol.GrantRequest{Reason: strings.Repeat("a", message.MaxReason+1)}, 400, "at most 256 bytes"},
+		{"bot", "prod", accesscontrol.GrantRequest{Reason: "x", For: "-1h"}, 400, "want a duration of at most 1h"},
+		{"bot", "prod", accesscontrol.GrantRequest{Reason: "x", For: "61m"}, 400, "--for=1h1m: at most 1h"},
+		{"bot", "prod", accesscontrol.GrantRequest{End: true}, 400, "nothing to end"},
 	} {
 		_, err := h.RequestGrant(t.Context(), c.client, c.cluster, c.r)
 		wantCode(t, err, c.code, c.want)
@@ -115,7 +115,7 @@ func TestRequestsThatAreRefused(t *testing.T) {
 		t.Errorf("the refused requests have left %+v", got)
 	}
 	h.current.Store(new(make([]Grant, maxGrants)))
-	_, err := h.RequestGrant(t.Context(), "bot", "prod", admission.GrantRequest{Reason: "x"})
+	_, err := h.RequestGrant(t.Context(), "bot", "prod", accesscontrol.GrantRequest{Reason: "x"})
 	wantCode(t, err, 503, "ask an operator")
 }
 
@@ -130,7 +130,7 @@ func TestARequestThatThePeersDoNotGetIsInEffectHere(t *testing.T) {
 func TestTheRateOfRequestsIsLimitedForEachPerson(t *testing.T) {
 	withHost(t, 1, func(h *host) {
 		ask := func(end bool) error {
-			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", admission.GrantRequest{Policy: "all", Reason: "x", End: end})
+			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", accesscontrol.GrantRequest{Policy: "all", Reason: "x", End: end})
 			return err
 		}
 		for range requestBurst {

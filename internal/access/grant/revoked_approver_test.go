@@ -5,7 +5,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func TestAClientsApprovalEndsWithARevocationUnderAnyOfItsNames(t *testing.T) {
@@ -23,7 +23,7 @@ func TestAClientsApprovalEndsWithARevocationUnderAnyOfItsNames(t *testing.T) {
 			h.cfg.Clients[1].Grants[1].OnRequest.Approvers = map[string][]string{"client:laptop": {"kim"}, "eve": {}}
 			h.Configure(h.cfg)
 			id := h.request("dev/ann", "all")
-			_, err := h.Decide(t.Context(), &identify.Identity{Client: "laptop"}, admission.Approval{Request: id})
+			_, err := h.Decide(t.Context(), &identify.Identity{Client: "laptop"}, accesscontrol.Approval{Request: id})
 			must(t, err)
 
 			h.revoke(c.revoked)

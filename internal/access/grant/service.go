@@ -13,15 +13,15 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/webhook"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Options are the dependencies of a [Service]. All except Confirmed and Pulse are required.
 type Options struct {
 	Store  *decision.Store
-	Access *atomic.Pointer[admission.Access] // the current access rules; the service only reads them
+	Access *atomic.Pointer[accesscontrol.Access] // the current access rules; the service only reads them
 	Users  *identify.Users
 
 	// Decide calls do under the lock on decisions, after the peers' decisions have been applied.
@@ -89,8 +89,8 @@ func (s *Service) Configure(cfg *config.Configuration) {
 }
 
 // Refresh recomputes the grants from the store, the configuration and the clock, and announces
-// the changes. It returns the active grants, for [admission.Access].
-func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
+// the changes. It returns the active grants, for [accesscontrol.Access].
+func (s *Service) Refresh() map[accesscontrol.GrantName]accesscontrol.Granted {
 	current := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.created)})
 	next := slices.Clone(current)
 	for _, g := range s.ledger.unpermitted {
@@ -101,11 +101,11 @@ func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 	s.open.Store(&next)
 	s.timed.Store(len(next) > 0 || len(s.ledger.over) > 0 || s.ledger.early)
 	holders := make([]string, 0, len(next))
-	active := make(map[admission.GrantName]admission.Granted)
+	active := make(map[accesscontrol.GrantName]accesscontrol.Granted)
 	for _, g := range next {
 		holders = append(holders, g.Client)
 		if g.State == Active {
-			active[admission.GrantName(g.GrantName)] = admission.Granted{Request: g.ID, Until: g.Until}
+			active[accesscontrol.GrantName(g.GrantName)] = accesscontrol.Granted{Request: g.ID, Until: g.Until}
 		}
 	}
 	// The first call only loads the grants from the state file: the audit log and this host's name are not known

@@ -4,12 +4,12 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
-// Grants implements [admission.Granting].
-func (s *Service) Grants(client, cluster string) (states []admission.GrantState) {
+// Grants implements [accesscontrol.Granting].
+func (s *Service) Grants(client, cluster string) (states []accesscontrol.GrantState) {
 	for _, t := range s.offers().to(client) {
 		if t.cluster == cluster {
 			states = append(states, s.clientView(client, t))
@@ -19,9 +19,9 @@ func (s *Service) Grants(client, cluster string) (states []admission.GrantState)
 }
 
 // clientView returns a requestable grant as its client sees it.
-func (s *Service) clientView(client string, t terms) admission.GrantState {
+func (s *Service) clientView(client string, t terms) accesscontrol.GrantState {
 	name := decision.GrantName{Client: client, Cluster: t.cluster, Policy: t.policy}
-	view := admission.GrantState{Cluster: t.cluster, Policy: t.policy, MaxFor: message.Duration(t.MaxFor), Approvals: t.Approvals}
+	view := accesscontrol.GrantState{Cluster: t.cluster, Policy: t.policy, MaxFor: message.Duration(t.MaxFor), Approvals: t.Approvals}
 	switch g := byName(s.all(), name); {
 	case g == nil:
 		last := s.refusals.last(func(r refusal) bool { return r.name == name })
@@ -39,12 +39,12 @@ func (s *Service) clientView(client string, t terms) admission.GrantState {
 	return view
 }
 
-// Requests implements [admission.Approving].
-func (s *Service) Requests(by *identify.Identity) (list []admission.RequestState) {
+// Requests implements [accesscontrol.Approving].
+func (s *Service) Requests(by *identify.Identity) (list []accesscontrol.RequestState) {
 	caller := callerOf(s.directory(), by)
 	for _, g := range s.withSuspended() {
 		if _, listed := s.approversOf(&g).entry(caller); listed {
-			list = append(list, admission.RequestState(s.operatorView(g)))
+			list = append(list, accesscontrol.RequestState(s.operatorView(g)))
 		}
 	}
 	return list

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 func removeGrant(dev *config.Client)    { dev.Grants = dev.Grants[:1] }
@@ -98,14 +98,14 @@ func TestASuspendedGrantEndsLikeAnActiveOne(t *testing.T) {
 			must(h.t, err)
 		}},
 		"an approver denies it through a listener": {lowerMaxFor, func(h *host, id string) {
-			denial := admission.Approval{Request: id, Deny: true}
+			denial := accesscontrol.Approval{Request: id, Deny: true}
 			_, err := h.Decide(h.t.Context(), &identify.Identity{Client: "bot"}, denial)
 			wantCode(h.t, err, http.StatusForbidden, "no such request")
 			_, err = h.Decide(h.t.Context(), &identify.Identity{Client: "leads", Person: "lee"}, denial)
 			must(h.t, err)
 		}},
 		"its holder ends it": {raiseApprovals, func(h *host, _ string) {
-			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", admission.GrantRequest{Policy: "all", End: true})
+			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", accesscontrol.GrantRequest{Policy: "all", End: true})
 			must(h.t, err)
 		}},
 		"its holder is revoked":                    {removeGrant, func(h *host, _ string) { h.revoke("dev/ann") }},

@@ -1,7 +1,7 @@
 package quota
 
 import (
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -12,9 +12,9 @@ var errExcess = &flight.EndedError{
 
 // EndWatches returns the [Options].EndWatches for the requests of a registry. It spares followed
 // logs, which count as watches, because their clients do not reopen them.
-func EndWatches(registry *admission.Registry) func(map[string]int) {
+func EndWatches(registry *accesscontrol.Registry) func(map[string]int) {
 	return func(excess map[string]int) {
-		registry.Revoke(func(c *admission.Caller) error {
+		registry.Revoke(func(c *accesscontrol.Caller) error {
 			if excess[c.Client.Name] <= 0 || c.Request.Info.Verb != "watch" {
 				return nil
 			}

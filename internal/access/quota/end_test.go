@@ -6,17 +6,17 @@ import (
 
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
 func TestOnlyTheExcessOfAClientsWatchesIsEnded(t *testing.T) {
-	var registry admission.Registry
+	var registry accesscontrol.Registry
 	ended := map[string]int{}
 	for _, client := range []string{"alice", "bob", "team/carol"} {
 		for _, verb := range []string{"get", "watch", "watch", "watch"} {
-			f := &flight.Flight[*admission.Caller]{}
-			f.Caller = &admission.Caller{Client: &admission.Client{Name: client}}
+			f := &flight.Flight[*accesscontrol.Caller]{}
+			f.Caller = &accesscontrol.Caller{Client: &accesscontrol.Client{Name: client}}
 			f.Caller.Request.Info = &request.RequestInfo{Verb: verb}
 			f.End = func(error) { ended[client+" "+verb]++ }
 			registry.Add(f)

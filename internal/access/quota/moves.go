@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -89,9 +89,9 @@ func (m *Moves) Run(ctx context.Context, announce, end func(gossip.Moves)) {
 var errMoved = &flight.EndedError{Reason: flight.CloseClient, Message: "the client has opened the stream again"}
 
 // EndMoved returns the func that ends the earlier attempts of moved streams in a registry.
-func EndMoved(registry *admission.Registry) func(gossip.Moves) {
+func EndMoved(registry *accesscontrol.Registry) func(gossip.Moves) {
 	return func(moves gossip.Moves) {
-		registry.Revoke(func(c *admission.Caller) error {
+		registry.Revoke(func(c *accesscontrol.Caller) error {
 			if c.Stream.ID != 0 && c.Stream.Attempt < moves[c.Stream.ID] {
 				return errMoved
 			}

@@ -10,17 +10,17 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
 func TestOnlyTheEarlierAttemptsOfAMovedStreamAreEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var registry admission.Registry
+		var registry accesscontrol.Registry
 		ended := make(chan hosts.Stream, 8)
 		for _, s := range []hosts.Stream{{}, {ID: 1}, {ID: 1, Attempt: 1}, {ID: 2, Attempt: 3}, {ID: 3}, {ID: 4, Attempt: 2}} {
-			f := &flight.Flight[*admission.Caller]{}
-			f.Caller, f.End = &admission.Caller{Stream: s}, func(error) { ended <- s }
+			f := &flight.Flight[*accesscontrol.Caller]{}
+			f.Caller, f.End = &accesscontrol.Caller{Stream: s}, func(error) { ended <- s }
 			registry.Add(f)
 		}
 		var m Moves

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/access/grant"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Lift ends a revocation on behalf of the embedding program.
@@ -55,7 +55,7 @@ func (s *Service) remaining(ctx context.Context, lifted []string, records map[st
 	ctx, cancel := context.WithTimeout(ctx, remainingTimeout)
 	defer cancel()
 	for _, name := range lifted {
-		names = append(names, admission.RevocationsOfName(ctx, s.o.Access.Load(), name, records[name])...)
+		names = append(names, accesscontrol.RevocationsOfName(ctx, s.o.Access.Load(), name, records[name])...)
 		names = append(names, s.cutoffsOf(revocable.Name(name))...)
 	}
 	slices.Sort(names)

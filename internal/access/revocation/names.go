@@ -12,9 +12,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/access/grant"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
-	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 )
 
 // nameOf converts an operator's input to the name under which a revocation is stored. It removes any secret.

@@ -7,14 +7,14 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // reload replaces the clients. Each is given as NAME=COMMONNAME,COMMONNAME, where "uid" stands for a uid.
 func (s *Service) reload(t *testing.T, clients string) {
 	t.Helper()
 	cfg := new(config.Configuration)
-	next := admission.Access{Clients: map[string]*admission.Client{}}
+	next := accesscontrol.Access{Clients: map[string]*accesscontrol.Client{}}
 	for client := range strings.FieldsSeq(clients) {
 		name, commonNames, _ := strings.Cut(client, "=")
 		c := config.Client{Name: name}
@@ -26,7 +26,7 @@ func (s *Service) reload(t *testing.T, clients string) {
 			c.Match = append(c.Match, match)
 		}
 		cfg.Clients = append(cfg.Clients, c)
-		next.Clients[name] = &admission.Client{Name: name, Seen: &new(admission.Counts).Of(name, c.Limits).Seen}
+		next.Clients[name] = &accesscontrol.Client{Name: name, Seen: &new(accesscontrol.Counts).Of(name, c.Limits).Seen}
 	}
 	var err error
 	next.Directory, err = identify.NewDirectory(cfg.Identities(), identify.Options{})

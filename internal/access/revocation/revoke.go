@@ -15,17 +15,17 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
+	"github.com/kuberelay/kuberelay/internal/access/grant"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
-	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Options are the dependencies of a [Service]. All are required.
 type Options struct {
 	Store   *decision.Store
-	Access  *atomic.Pointer[admission.Access] // the current access rules; the service only reads them
+	Access  *atomic.Pointer[accesscontrol.Access] // the current access rules; the service only reads them
 	Aliases func() grant.Aliases
 	// Owner returns the client of a certificate or token, given its name; "" if that is unknown.
 	Owner func(revocable.Name) string

@@ -18,20 +18,20 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
+	"github.com/kuberelay/kuberelay/internal/access/grant"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
-	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // noGrants is a host without grants on request.
 type noGrants struct{}
 
-func (noGrants) Configure(*config.Configuration)                    {}
-func (noGrants) EndRevoked(string)                                  {}
-func (noGrants) Refresh() map[admission.GrantName]admission.Granted { return nil }
+func (noGrants) Configure(*config.Configuration)                            {}
+func (noGrants) EndRevoked(string)                                          {}
+func (noGrants) Refresh() map[accesscontrol.GrantName]accesscontrol.Granted { return nil }
 
 // guestUID is the user ID of the client guest. The system has that user, who does not run the test:
 // kuberelay's own user may always give rights back.
@@ -56,13 +56,13 @@ func newService(t *testing.T, more ...config.Client) *Service {
 	cfg.Clients = append(cfg.Clients, more...)
 	directory, err := identify.NewDirectory(cfg.Identities(), identify.Options{})
 	wantError(t, err, "")
-	first := &admission.Access{Directory: directory, Clients: map[string]*admission.Client{}}
+	first := &accesscontrol.Access{Directory: directory, Clients: map[string]*accesscontrol.Client{}}
 	for _, c := range cfg.Clients {
-		first.Clients[c.Name] = &admission.Client{Name: c.Name, Seen: &new(admission.Counts).Of(c.Name, c.Limits).Seen}
+		first.Clients[c.Name] = &accesscontrol.Client{Name: c.Name, Seen: &new(accesscontrol.Counts).Of(c.Name, c.Limits).Seen}
 	}
-	access := new(atomic.Pointer[admission.Access])
+	access := new(atomic.Pointer[accesscontrol.Access])
 	e := enforce.New(enforce.Options{
-		Store: store, Access: access, Registry: new(admission.Registry), Users: identify.NewUsers(),
+		Store: store, Access: access, Registry: new(accesscontrol.Registry), Users: identify.NewUsers(),
 		Log: zap.NewNop(), Event: func(admin.Event) {},
 	})
 	e.Grants = noGrants{}
@@ -179,7 +179,7 @@ func TestARemovedClientCanBeRevoked(t *testing.T) {
 	hadAnn := func(s *Service) *Service {
 		current := *s.o.Access.Load()
 		earlier := current
-		earlier.Clients = map[string]*admission.Client{"ann": {Name: "ann"}}
+		earlier.Clients = map[string]*accesscontrol.Client{"ann": {Name: "ann"}}
 		s.enforcer.Adopt(new(config.Configuration), earlier, nil)
 		s.enforcer.Adopt(new(config.Configuration), current, nil)
 		return s

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/access/enforce"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 )
 
 // ownerOf returns whose credential an order names. If a uid has no known account, every host refuses the number.

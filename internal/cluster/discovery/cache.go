@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"

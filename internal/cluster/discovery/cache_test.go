@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 )
 
 func TestOnlyWholeAddressesOfADamagedFileAreUsed(t *testing.T) {

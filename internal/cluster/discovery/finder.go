@@ -15,13 +15,13 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // LookupTimeout bounds one lookup.
@@ -44,7 +44,7 @@ type Options struct {
 	Dial   httpclient.DialFunc
 	Lookup LookupFunc
 	// Rest reports idle mode, in which a failed lookup is not retried early.
-	Rest *resting.Gate
+	Rest *idle.Gate
 	// FollowsKubeconfig is true if any other server in the kubeconfig counts as another cluster.
 	FollowsKubeconfig bool
 }

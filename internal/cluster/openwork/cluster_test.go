@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
+	"github.com/kuberelay/kuberelay/internal/cluster/testread"
 )
 
 // fakeCluster is everything that a [Mover] sees: the servers a and b, which have been READY for an hour. Server a

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
+	"github.com/kuberelay/kuberelay/internal/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/wake"

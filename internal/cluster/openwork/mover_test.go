@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
+	"github.com/kuberelay/kuberelay/internal/cluster/testread"
 )
 
 func TestStreamsLeaveAServerWithoutKMS(t *testing.T) {

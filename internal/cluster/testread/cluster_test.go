@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
@@ -49,7 +49,7 @@ type fakeMember struct {
 
 func newFakeCluster(t *testing.T, ids ...string) *fakeCluster {
 	c := &fakeCluster{ctx: t.Context()}
-	c.tests = &Tester{Cluster: c, Breakers: c, Health: c, OpenWork: c, Rest: new(resting.Gate)}
+	c.tests = &Tester{Cluster: c, Breakers: c, Health: c, OpenWork: c, Rest: new(idle.Gate)}
 	t.Cleanup(c.tasks.Wait)
 	for _, id := range ids {
 		c.add(id)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 )
 
 // Kind says what serves a test's reads. A single test from storage would not do: a stall of all etcd would
@@ -49,7 +49,7 @@ type Tester struct {
 	Breakers Breakers
 	Health   Health
 	OpenWork OpenWork
-	Rest     *resting.Gate // no read is sent in idle mode
+	Rest     *idle.Gate // no read is sent in idle mode
 
 	mu sync.Mutex // guards each server's State
 }

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/net/hangup"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 )
 
 // Server serves HTTP/1.1 and 1.0 to a handler, as [http.Server] does. Its fields must

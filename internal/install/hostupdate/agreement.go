@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

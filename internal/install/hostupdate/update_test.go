@@ -13,7 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 )
 
 // installation is the host a, whose configuration the hosts b and c lack. A host that is updated agrees

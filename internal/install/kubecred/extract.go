@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )

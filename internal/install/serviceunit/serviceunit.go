@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 )
 
 var (

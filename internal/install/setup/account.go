@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 )
 
 // secretWait is how long kube-controller-manager may take to put a token into a Secret.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )

@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
+	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"

@@ -14,7 +14,7 @@ import (
 	"strconv"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 )

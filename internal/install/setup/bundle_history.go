@@ -13,7 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 )
 
 // digest identifies the files of a bundle that an older copy must not replace. It leaves out what changes by routine,

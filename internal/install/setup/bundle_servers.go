@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 )
 
 // addServers adds the API servers that this host has discovered, so that a new host serves while the kubeconfig's

@@ -8,8 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
-	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

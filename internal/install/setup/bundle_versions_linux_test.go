@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 )
 
 func TestRenewedCertificatesAloneDoNotStopATakeover(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 

@@ -16,9 +16,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 

@@ -1,7 +1,7 @@
 package setup
 
 import (
-	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 

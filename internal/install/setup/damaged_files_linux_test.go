@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"

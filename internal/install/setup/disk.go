@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 

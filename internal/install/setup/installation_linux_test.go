@@ -19,9 +19,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )

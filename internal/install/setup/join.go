@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 )
 
 // JoinOptions say where to install a bundle.

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
 

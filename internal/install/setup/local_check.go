@@ -16,7 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
+	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"

@@ -12,8 +12,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/install/rbac"
 )
 
 // manifests returns the service account's roles, and the binding of the clients' users and groups.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
+	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 )
 
 // portOf returns the port of a TCP address, and false for any other address.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 

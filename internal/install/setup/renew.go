@@ -19,8 +19,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
 

@@ -17,12 +17,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
+	"github.com/kuberelay/kuberelay/internal/reload/credscope"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )

@@ -15,12 +15,12 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 )
 
 const bastion1, bastion2, bastion3 = "bastion-1", "bastion-2", "bastion-3"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/cli/history"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 )
 
 // editedFiles are those that the property test changes, and on which the hosts have to agree.

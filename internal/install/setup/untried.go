@@ -15,8 +15,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 

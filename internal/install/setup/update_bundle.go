@@ -9,9 +9,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 )
 
 // Sender is this host while it updates the others. Unlike [Add], it adds no host. It implements [hostupdate.Files].

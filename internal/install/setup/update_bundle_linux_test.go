@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/history"
-	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
+	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 

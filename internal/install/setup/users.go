@@ -6,10 +6,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
-	"github.com/kuberelay/kuberelay/internal/issued"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 )
 
 // Auth is a kind of client credential that kuberelay issues.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 )
 
 // Get fetches a path of the cluster with an Accept header and returns the body

@@ -9,9 +9,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 )
 
 const (

@@ -1,4 +1,4 @@
-// Package sessions decrypts, plays, searches and exports recordings of exec sessions, for kuberelay
+// Package playback decrypts, plays, searches and exports recordings of exec sessions, for kuberelay
 // sessions. A recording is untrusted input: it reaches the output only after filtering, except with
 // [ExportBinary].
-package sessions
+package playback

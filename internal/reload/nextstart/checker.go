@@ -8,8 +8,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/reload/credscope"
 )
 
 // Checker checks the files of the configuration in force. The zero value is ready for use.

@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/reload/credscope"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )

@@ -6,9 +6,9 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 )
 
 // fileList collects the checks of a configuration's files.

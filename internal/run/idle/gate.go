@@ -1,6 +1,6 @@
-// Package resting stops periodic work while no client uses a proxy, so that the process does not keep
+// Package idle stops periodic work while no client uses a proxy, so that the process does not keep
 // a laptop's processor awake.
-package resting
+package idle
 
 import (
 	"context"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/cli"
-	"github.com/kuberelay/kuberelay/internal/cli/doctor"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/doctor"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/faultystatus"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"

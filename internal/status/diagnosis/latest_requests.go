@@ -6,7 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/daemon/latest"
+	"github.com/kuberelay/kuberelay/internal/status/latest"
 )
 
 // The values of [admin.ClusterStatus.LatestRequests].

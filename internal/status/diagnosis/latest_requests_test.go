@@ -7,7 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cause"
-	"github.com/kuberelay/kuberelay/internal/daemon/latest"
+	"github.com/kuberelay/kuberelay/internal/status/latest"
 )
 
 func TestWhatTheLatestRequestsShow(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 )
 
 func TestOnlyConfiguredServersOfTwoClustersPreventTheNextStart(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/recording"
+	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 )
 
 // A process of v0.12.0 or earlier has some causes only as text. This is the only file that parses text, and it

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
-	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
@@ -22,7 +22,7 @@ type Reporter struct {
 	Log     *zap.Logger
 	Metrics *admin.Metrics
 	Pulse   *stall.Monitor
-	Rest    *resting.Gate // may be nil
+	Rest    *idle.Gate // may be nil
 	// Event receives the events for the status.
 	Event func(admin.Event)
 

@@ -11,12 +11,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/daemon/latest"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+	"github.com/kuberelay/kuberelay/internal/status/latest"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // maxCauses bounds the different causes that are logged within a throttle's interval: clients
@@ -55,7 +55,7 @@ func (r *Requests) End(kind string, rec *proxy.Record) {
 	r.recordLatest(rec, outcome)
 	code := rec.Code
 	if code == 0 {
-		code = admission.StatusClientClosed
+		code = accesscontrol.StatusClientClosed
 	}
 	client := ""
 	if rec.Caller != nil {
@@ -147,7 +147,7 @@ func (r *Requests) gauge(cluster, kind string) admin.Gauge {
 }
 
 // Denied implements proxy.Recorder.
-func (r *Requests) Denied(req *http.Request, d admission.Denial) {
+func (r *Requests) Denied(req *http.Request, d accesscontrol.Denial) {
 	r.metrics.Denied(d.Reason)
 	r.metrics.Outcome(d.Cluster, outcomeOfDenial(d))
 	if d.Reason == admin.DeniedLimit && d.Client != "" {
@@ -178,7 +178,7 @@ func (r *Requests) Denied(req *http.Request, d admission.Denial) {
 
 // Malformed records a request that could not be parsed.
 func (r *Requests) Malformed(client string, code int, why string) {
-	r.Denied(&http.Request{URL: &url.URL{}, RemoteAddr: client}, admission.Denial{
+	r.Denied(&http.Request{URL: &url.URL{}, RemoteAddr: client}, accesscontrol.Denial{
 		Reason: admin.DeniedMalformed, Code: code, Cause: why,
 	})
 }

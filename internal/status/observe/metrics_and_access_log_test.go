@@ -15,12 +15,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
-	"github.com/kuberelay/kuberelay/internal/daemon/latest"
-	"github.com/kuberelay/kuberelay/internal/daemon/observe"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/status/latest"
+	"github.com/kuberelay/kuberelay/internal/status/observe"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 func newRequests(accessLog bool) (*observe.Requests, *admin.Metrics, *observer.ObservedLogs) {
@@ -49,8 +49,8 @@ func value(t *testing.T, metrics *admin.Metrics, name, label string) (sum float6
 }
 
 func TestMetricsOfAFinishedRequest(t *testing.T) {
-	caller := &admission.Caller{
-		Identity: identify.Identity{Client: "dev", Person: "ann"}, Client: new(admission.Client), Grant: new(admission.Grant),
+	caller := &accesscontrol.Caller{
+		Identity: identify.Identity{Client: "dev", Person: "ann"}, Client: new(accesscontrol.Client), Grant: new(accesscontrol.Grant),
 	}
 	for _, c := range []struct {
 		kind          string
@@ -77,8 +77,8 @@ func TestMetricsOfAFinishedRequest(t *testing.T) {
 func TestOnlyTheFailuresOfUnsharedCredentialsAreCountedByClient(t *testing.T) {
 	for unshared, want := range map[bool]float64{true: 1, false: 0} {
 		r, metrics, _ := newRequests(false)
-		caller := &admission.Caller{
-			Identity: identify.Identity{Client: "ann"}, Client: new(admission.Client), Grant: &admission.Grant{Unshared: unshared},
+		caller := &accesscontrol.Caller{
+			Identity: identify.Identity{Client: "ann"}, Client: new(accesscontrol.Client), Grant: &accesscontrol.Grant{Unshared: unshared},
 		}
 		r.Begin("", "")
 		r.End("", &proxy.Record{Refused: forward.RefusedCredential, Caller: caller})
@@ -93,7 +93,7 @@ func TestTheAccessLogSaysHowAStreamEnded(t *testing.T) {
 	r.Begin("prod", "watch")
 	r.End("watch", &proxy.Record{
 		Cluster: "prod", Code: 200, SharedWatch: "joined", Former: []string{"10.0.0.1:6443"}, CloseReason: flight.CloseRevoked, Err: errors.New("revoked"),
-		Caller: &admission.Caller{Client: &admission.Client{Name: "dev/ann"}, Grant: &admission.Grant{Credential: "broker"}},
+		Caller: &accesscontrol.Caller{Client: &accesscontrol.Client{Name: "dev/ann"}, Grant: &accesscontrol.Grant{Credential: "broker"}},
 	})
 	line := fmt.Sprint(logs.All()[0].ContextMap())
 	for _, want := range []string{"client:dev/ann", "credential:broker", "shared-watch:joined", "resumed-from:[10.0.0.1:6443]", "close-reason:revoked", "cause:revoked"} {
@@ -107,7 +107,7 @@ func TestEveryRefusalIsCountedAndItsCauseIsLoggedOnce(t *testing.T) {
 	for accessLog, want := range map[bool]int{false: 0, true: 3} {
 		r, metrics, logs := newRequests(accessLog)
 		for range 2 {
-			r.Denied(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), admission.Denial{Reason: admin.DeniedForbidden, Err: errors.New("no keys")})
+			r.Denied(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), accesscontrol.Denial{Reason: admin.DeniedForbidden, Err: errors.New("no keys")})
 		}
 		r.Malformed("192.0.2.1:1", 400, "bare LF")
 		if denied, malformed := value(t, metrics, "denied_total", admin.DeniedForbidden), value(t, metrics, "denied_total", admin.DeniedMalformed); denied != 2 || malformed != 1 {

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // longWait is how long a client must wait without a response before its disconnect counts as a cluster failure.
@@ -39,7 +39,7 @@ func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
 }
 
 // outcomeOfDenial classifies a request that was not admitted.
-func outcomeOfDenial(d admission.Denial) admin.RequestOutcome {
+func outcomeOfDenial(d accesscontrol.Denial) admin.RequestOutcome {
 	if d.Code >= http.StatusInternalServerError && d.Reason != admin.DeniedMalformed {
 		return admin.RequestKuberelayFailed
 	}

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/latest"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/status/latest"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
@@ -36,7 +36,7 @@ func TestOutcomesBlameTheRightParty(t *testing.T) {
 			}
 		}
 	}
-	if outcomeOfDenial(admission.Denial{Code: 429}) != admin.RequestRefused || outcomeOfDenial(admission.Denial{Code: 503}) != admin.RequestKuberelayFailed {
+	if outcomeOfDenial(accesscontrol.Denial{Code: 429}) != admin.RequestRefused || outcomeOfDenial(accesscontrol.Denial{Code: 503}) != admin.RequestKuberelayFailed {
 		t.Error("a limit is the client's fault, and a 503 is kuberelay's")
 	}
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/h1server"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -90,10 +90,10 @@ func ClusterOf(tb testing.TB, dial func(ctx context.Context, network, address st
 
 // Gates returns the gates of a single listener without a filter, for tests that pass admitted
 // requests on themselves.
-func Gates(cluster *forward.Cluster, registry *admission.Registry, observer admission.Observer) *admission.Listener {
-	l := &admission.Listener{Name: "proxy", Registry: registry, Cluster: cluster, APIPrefix: "/", Observer: observer}
+func Gates(cluster *forward.Cluster, registry *accesscontrol.Registry, observer accesscontrol.Observer) *accesscontrol.Listener {
+	l := &accesscontrol.Listener{Name: "proxy", Registry: registry, Cluster: cluster, APIPrefix: "/", Observer: observer}
 	l.Log = zap.NewNop()
-	l.Current = func() *admission.Listener { return l }
+	l.Current = func() *accesscontrol.Listener { return l }
 	return l
 }
 
@@ -136,7 +136,7 @@ func (NoRecorder) Begin(string, string) {}
 func (NoRecorder) End(string, *proxy.Record) {}
 
 // Denied implements [proxy.Recorder].
-func (NoRecorder) Denied(*http.Request, admission.Denial) {}
+func (NoRecorder) Denied(*http.Request, accesscontrol.Denial) {}
 
 // Discard is a ResponseWriter that throws away what it gets.
 type Discard struct{ Fields http.Header }

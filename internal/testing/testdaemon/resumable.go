@@ -20,11 +20,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -45,7 +45,7 @@ type Streams struct {
 	History  *fakeapi.History
 	Servers  []*fakeapi.Server
 	Replicas []*fakeapi.Replica
-	Registry admission.Registry
+	Registry accesscontrol.Registry
 	Cluster  *forward.Cluster
 	Handler  *proxy.Handler
 

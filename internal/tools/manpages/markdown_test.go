@@ -20,7 +20,7 @@ func TestTheCommandReferenceIsInSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(reference(pages(cli.Command())), string(page)); diff != "" {
-		t.Errorf("docs/commands.md is not what the commands say: run go generate ./internal/cmd/manpages (-commands +page):\n%s", diff)
+		t.Errorf("docs/commands.md is not what the commands say: run go generate ./internal/tools/manpages (-commands +page):\n%s", diff)
 	}
 }
 

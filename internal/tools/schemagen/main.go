@@ -3,8 +3,8 @@
 // the lists of metrics, audit annotations and status fields. The descriptions are the comments and
 // help texts in the source, so run it in the module's root, as go generate ./config does:
 //
-//	go run ./internal/cmd/schemagen > config/schema.json
-//	go run ./internal/cmd/schemagen -docs
+//	go run ./internal/tools/schemagen > config/schema.json
+//	go run ./internal/tools/schemagen -docs
 package main
 
 import (

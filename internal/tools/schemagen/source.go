@@ -13,7 +13,7 @@ import (
 )
 
 // notProduct are the folders whose code is not in the program.
-var notProduct = []string{"bin", "dist", "hack", "test", "internal/cmd", "internal/testing"}
+var notProduct = []string{"bin", "dist", "hack", "test", "internal/tools", "internal/testing"}
 
 // filesWith parses the program's Go files that contain the text, in the order of their paths.
 func filesWith(root, text string) (files []*ast.File, err error) {

@@ -18,8 +18,8 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 // Ports are chosen below Linux's ephemeral port range, and below Kubernetes' NodePort range.

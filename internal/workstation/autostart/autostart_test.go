@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 const contexts = `{apiVersion: v1, kind: Config, current-context: prod,

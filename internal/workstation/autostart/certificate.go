@@ -15,9 +15,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/frontend"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"

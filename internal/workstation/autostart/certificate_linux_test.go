@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 // boundTo is a socket of which only the address is used.

@@ -9,9 +9,9 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 // placeholderName returns the name of the user with the placeholder token. Without a token, kubectl would ask for a

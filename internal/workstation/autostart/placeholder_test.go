@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
+	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 func TestThePlaceholderReplacesNoCredential(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 

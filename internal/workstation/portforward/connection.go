@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/run/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
+	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // The command's kubeconfig also has the user's other contexts. If they were missing, a script would
@@ -64,7 +64,7 @@ func (d *Directory) refuseContext(w http.ResponseWriter, r *http.Request, others
 			d.context, others[i])
 		r.URL.Path = "/" + rest // so that a discovery request is recognized
 	}
-	answer.Forbidden("Context", text).To(r).Write(w, answer.NewAuditID())
+	localreply.Forbidden("Context", text).To(r).Write(w, localreply.NewAuditID())
 }
 
 func (d *Directory) hasToken(r *http.Request) bool {

@@ -18,10 +18,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
+	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 // A tool that creates a cluster saves its credential where KUBECONFIG points, and that may be the only copy.

@@ -85,12 +85,12 @@ var notFollowedHere = map[string]string{
 // was not part of a finding that a test has acted on.
 func wantAllAdviceFollowed(t *testing.T) {
 	seen := regexp.MustCompile(` --config=\S+?(,|;|\s|$)`).ReplaceAllString(followed.String(), "$1")
-	files, err := filepath.Glob("../../../internal/cli/doctor/*.go")
+	files, err := filepath.Glob("../../../internal/doctor/*.go")
 	must(t, err)
-	ofStatus, err := filepath.Glob("../../../internal/daemon/diagnosis/*.go")
+	ofStatus, err := filepath.Glob("../../../internal/status/diagnosis/*.go")
 	must(t, err)
 	files = append(files, ofStatus...)
-	for _, file := range append(files, "../../../internal/daemon/peering/absence.go", "../../../internal/os/fileperm/denied.go") {
+	for _, file := range append(files, "../../../internal/peering/absence.go", "../../../internal/os/fileperm/denied.go") {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}

@@ -26,7 +26,7 @@ data: {number: "{{.}}"}
 func TestClientHelmWith800Objects(t *testing.T) {
 	install(t, "helm")
 	r, token := newRelay(t, serveUser), "kuberelay_"+rand.Text()
-	limits := regexp.MustCompile(`(?m)^defaultLimits: .*\n`).FindString(read(t, "../../../internal/cli/setup/config.yaml.tmpl"))
+	limits := regexp.MustCompile(`(?m)^defaultLimits: .*\n`).FindString(read(t, "../../../internal/install/setup/config.yaml.tmpl"))
 	r.write("relay.token", token)
 	r.serve("bearer", limits+fmt.Sprintf(clientFormat, serveUser, os.Getuid(), sha256.Sum256([]byte(token))))
 	r.export("HELM_NAMESPACE", r.namespace)

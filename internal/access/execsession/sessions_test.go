@@ -1,4 +1,4 @@
-package shells
+package execsession
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package answer
+package localreply
 
 import (
 	"errors"
@@ -66,7 +66,7 @@ func BadRequest(detail string) Status {
 	return Status{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Cause: "BadRequest", Message: detail}
 }
 
-// Forbidden is the response to a request that admission refuses. cause names the check that failed.
+// Forbidden is the response to a request that access control refuses. cause names the check that failed.
 func Forbidden(cause metav1.CauseType, detail string) Status {
 	return Status{Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: cause, Message: detail}
 }

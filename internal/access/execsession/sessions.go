@@ -1,6 +1,6 @@
-// Package shells handles operators' requests about running exec sessions and recordings. The control socket uses
+// Package execsession handles operators' requests about running exec sessions and recordings. The control socket uses
 // it, and so does kuberelay sessions for a copy of the directory.
-package shells
+package execsession
 
 import (
 	"bytes"

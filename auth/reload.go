@@ -181,7 +181,7 @@ func reloadProblem(err error) string {
 	if untrusted := (*fileperm.Error)(nil); errors.As(err, &untrusted) {
 		return untrusted.Error()
 	}
-	if doubt, ok := errors.AsType[*keptcontext.DoubtError](err); ok {
+	if doubt, ok := errors.AsType[*keptcontext.AmbiguousError](err); ok {
 		return doubt.Error()
 	}
 	if path := (*fs.PathError)(nil); errors.As(err, &path) {

@@ -20,12 +20,12 @@ const (
 	avoidResetAfter = time.Hour
 )
 
-// Evidence is a reason for [Pool.Avoid].
-type Evidence uint8
+// AvoidReason is a reason for [Pool.Avoid].
+type AvoidReason uint8
 
 const (
 	// ClientLeft means that a client has left the member after errors that it has not caused itself.
-	ClientLeft Evidence = iota
+	ClientLeft AvoidReason = iota
 	// RepeatedErrors means that the member has failed many requests, or many clients, that another has served.
 	RepeatedErrors
 	// rebound means that a client has left the member, perhaps for an error of its own. That delays no fail-back.
@@ -42,7 +42,7 @@ type avoidance struct {
 }
 
 // add returns the time until which no client is rebalanced to the member.
-func (a *avoidance) add(why Evidence, now time.Duration) time.Duration {
+func (a *avoidance) add(why AvoidReason, now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if why != rebound {
@@ -86,7 +86,7 @@ func (e *entry[T]) delaysFailBack(now time.Duration) bool {
 
 // Avoid keeps the sticky policy from moving clients back to a member. It returns for how long none moves there
 // to even out the load.
-func (p *Pool[T]) Avoid(id string, why Evidence) time.Duration {
+func (p *Pool[T]) Avoid(id string, why AvoidReason) time.Duration {
 	e := find(p.current.Load().entries, id)
 	if e == nil {
 		return 0

@@ -19,7 +19,7 @@ func TestHowLongAMemberIsAvoided(t *testing.T) {
 		for _, step := range []struct {
 			name        string
 			after, want int // in minutes
-			why         Evidence
+			why         AvoidReason
 		}{
 			{"a client has left", 0, 10, ClientLeft},
 			{"that does not grow", 11, 10, ClientLeft},

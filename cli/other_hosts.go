@@ -73,9 +73,9 @@ func savedRemovals(stateFile string) (removed []admin.RemovedHost) {
 }
 
 // savedDecisions returns the decisions of one kind in a state file, including withdrawn ones.
-func savedDecisions(stateFile string, kind gossip.IntentKind) []gossip.Intent {
+func savedDecisions(stateFile string, kind gossip.DecisionKind) []gossip.Decision {
 	state, _ := decision.ReadState(stateFile) // kuberelay check reports a file that cannot be read
-	return slices.DeleteFunc(state.Mesh, func(i gossip.Intent) bool { return i.Kind != kind })
+	return slices.DeleteFunc(state.Mesh, func(i gossip.Decision) bool { return i.Kind != kind })
 }
 
 // removedHosts returns the hosts that the host of a configuration file knows to be removed.

@@ -65,7 +65,7 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 					return cluster.SharesCA(made, other)
 				})
 			},
-			CredentialRefused: func() { f.clients.doubtCredential(name) },
+			CredentialRefused: func() { f.clients.suspectCredential(name) },
 			Stalled:           f.registry.Stalled,
 			Abandon: func(upstream string) int {
 				return f.registry.End(f.life.ctx, at(upstream), flight.Abandon)

@@ -25,7 +25,7 @@ func (d *Daemon) ApproveBy(request string, by admin.Operator) error {
 }
 
 // Unsent are the decisions that are kept for peers, also without gossip.
-func (d *Daemon) Unsent() []gossip.Intent { return d.decisions.store.Snapshot().Pending }
+func (d *Daemon) Unsent() []gossip.Decision { return d.decisions.store.Snapshot().Pending }
 
 // RequestAs requests a client's only grant at a cluster.
 func (d *Daemon) RequestAs(ctx context.Context, client, cluster string) (accesscontrol.GrantState, error) {
@@ -41,15 +41,15 @@ func (d *Daemon) Order(o admin.RevokeOrder) error {
 
 // Unapprove has a granted request wait for approvals again, as a decision of a peer could.
 func (d *Daemon) Unapprove(request string) error {
-	return d.changeGrant(request, func(i *gossip.Intent) { i.Wanted, i.ApprovedBy = time.Hour, "" })
+	return d.changeGrant(request, func(i *gossip.Decision) { i.Wanted, i.ApprovedBy = time.Hour, "" })
 }
 
 // ExpireAt shortens an active grant, so that a test need not race against a short one.
 func (d *Daemon) ExpireAt(request string, at time.Time) error {
-	return d.changeGrant(request, func(i *gossip.Intent) { i.Until = at })
+	return d.changeGrant(request, func(i *gossip.Decision) { i.Until = at })
 }
 
-func (d *Daemon) changeGrant(request string, change func(*gossip.Intent)) error {
+func (d *Daemon) changeGrant(request string, change func(*gossip.Decision)) error {
 	return d.decisions.enforcer.Decide(context.Background(), func() error {
 		for _, i := range d.decisions.store.Snapshot().Grants() {
 			if i.Request == request {

@@ -57,14 +57,14 @@ func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err err
 		Event:      h.events.Add,
 		Decided:    h.enforcer.Exchange,
 		Effect:     h.enforcer.Effect,
-		Moved:      h.moves.Heard,
+		Moved:      h.moves.AddFromPeer,
 		Listen:     h.options.Listen,
 		Added:      func() []peering.Added { return enforce.AddedHosts(h.current.Load().config.Host) },
 		Granted: func(request string) bool {
 			return slices.ContainsFunc(d.grants.Status(), func(g admin.GrantStatus) bool { return g.Request == request })
 		},
-		Self: func() gossip.Particulars {
-			return gossip.Particulars{
+		Self: func() gossip.NodeInfo {
+			return gossip.NodeInfo{
 				Version: h.options.Version, ConfigHash: h.current.Load().hash,
 				Started: *h.life.started.Load(), Drained: !h.drainedSince().IsZero(), StateLost: h.enforcer.RefusesReplaced(),
 			}

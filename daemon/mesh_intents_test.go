@@ -453,9 +453,9 @@ func TestStoppingHostHearsOfRevocations(t *testing.T) {
 func TestTooManyDecisions(t *testing.T) {
 	// Not parallel: its load would starve the other tests.
 	h := newHosts(t, 1)
-	var full []gossip.Intent
+	var full []gossip.Decision
 	for i := range 4096 {
-		full = append(full, gossip.Intent{
+		full = append(full, gossip.Decision{
 			Kind: gossip.Revoke, Target: gossip.ClientID(fmt.Sprint(i)), On: true, By: "x", Counter: uint64(i + 1),
 		})
 	}

@@ -159,11 +159,11 @@ func (cs *clients) grantFailure(g *generation, grant *config.Grant) error {
 	return cs.refusals.Err(use, grant.Impersonate.User != "")
 }
 
-// doubtCredential has a credential of a cluster's clients checked, because that of its health checks is refused. Both
+// suspectCredential has a credential of a cluster's clients checked, because that of its health checks is refused. Both
 // are often the same token, and no client may send a request for hours.
-func (cs *clients) doubtCredential(cluster string) {
+func (cs *clients) suspectCredential(cluster string) {
 	if credential := cs.nextCredential(cluster); credential != "" {
-		cs.refusals.Doubt(credcheck.Use{Credential: credential, Cluster: cluster})
+		cs.refusals.MarkSuspect(credcheck.Use{Credential: credential, Cluster: cluster})
 	}
 }
 

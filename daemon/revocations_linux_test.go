@@ -261,7 +261,7 @@ func TestOnlyGivingRightsNeedsAnAuditEvent(t *testing.T) {
 	}
 }
 
-func TestAnyEvidenceOfAPersonEndsTheirGrants(t *testing.T) {
+func TestAnyCredentialOfAPersonEndsTheirGrants(t *testing.T) {
 	t.Parallel()
 	r := startApproving(t, 0, nil, devCertificates)
 	certificate := r.Certificate("ann", "dev")

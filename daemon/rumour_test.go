@@ -59,7 +59,7 @@ func TestOnePeersWordRefusesNoTraffic(t *testing.T) {
 				h.says(sick, s, states[i])
 			}
 			// What it says last is heard last.
-			if _, err := sick.Intend(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("bob"), On: true}); err != nil {
+			if _, err := sick.Decide(gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("bob"), On: true}); err != nil {
 				t.Fatal(err)
 			}
 			b := h.startAs("b", func(c *config.Configuration) { c.Clusters[0].HealthCheck.Timeout = time.Minute }, "alice", "bob")

@@ -21,14 +21,14 @@ func TestADaemonThatStartsCanBeAskedButNotReloaded(t *testing.T) {
 	t.Parallel()
 	servers := testdaemon.Servers(t, 2)
 	cfg := testdaemon.Configuration(servers)
-	impatient, cancel := context.WithCancel(t.Context())
+	failFast, cancel := context.WithCancel(t.Context())
 	cancel()
 	var d *daemon.Daemon
 	var early error
 	core, logs := observer.New(zap.InfoLevel)
 	log := zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
 		if e.Message == "admin server listening" {
-			_, early = d.Reload(impatient)
+			_, early = d.Reload(failFast)
 		}
 		return nil
 	}))
@@ -47,7 +47,7 @@ func TestADaemonThatStartsCanBeAskedButNotReloaded(t *testing.T) {
 	if early == nil || !strings.Contains(early.Error(), "still starting") {
 		t.Errorf("a reload during the start: %v, want it to wait", early)
 	}
-	if _, err := d.Reload(impatient); err != nil {
+	if _, err := d.Reload(failFast); err != nil {
 		t.Errorf("a reload after the start: %v", err)
 	}
 }

@@ -194,11 +194,11 @@ func TestAReloadThatNeedsARestartSaysSo(t *testing.T) {
 // Hosts of early releases send only the hash of a revoked name.
 func TestAReloadRevokesANewClientByItsHash(t *testing.T) {
 	withHosts(t, func(t *testing.T, h *simulatedHosts) {
-		revoked := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("late"), On: true, Counter: 5, By: "b"}
+		revoked := gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("late"), On: true, Counter: 5, By: "b"}
 		a := h.start("a", func(r *testdaemon.Shared, c *config.Configuration) {
 			c.StateFile = r.Path("state")
 			if r.Relay == nil { // not at a reload
-				r.File("state", string(testdaemon.MustJSON(t, decision.State{Version: 1, Mesh: []gossip.Intent{revoked}})))
+				r.File("state", string(testdaemon.MustJSON(t, decision.State{Version: 1, Mesh: []gossip.Decision{revoked}})))
 			}
 		})
 		time.Sleep(5 * time.Second)

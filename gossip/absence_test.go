@@ -89,7 +89,7 @@ func TestNobodyIsMissingAtAnAddressThatItsHostHasLeft(t *testing.T) {
 		})
 		a.awaitAbsent(Absence{"b", oldB, CauseClosedPort}, Absence{"c", oldC, CauseClosedPort})
 		advertising(t, "b", a)
-		if _, err := a.Intend(Removal("c", "127.76.0.4:7946", nil)); err != nil {
+		if _, err := a.Decide(Removal("c", "127.76.0.4:7946", nil)); err != nil {
 			t.Fatal(err)
 		}
 		a.awaitAbsent()

@@ -22,7 +22,7 @@ func TestTwentyNodesConvergeAndIdle(t *testing.T) {
 		}
 		upstreams := []string{upstreamA, upstreamB, UpstreamID("https://10.0.0.13:6443", nil)}
 		for i, n := range nodes {
-			n.Describe(Particulars{Version: "v0.1.0", ConfigHash: fmt.Sprintf("%016d", i), AdminAddress: "10.1.0.1:9801", Started: began})
+			n.Describe(NodeInfo{Version: "v0.1.0", ConfigHash: fmt.Sprintf("%016d", i), AdminAddress: "10.1.0.1:9801", Started: began})
 			for _, u := range upstreams {
 				n.see(u, StateReady)
 			}

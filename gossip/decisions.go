@@ -19,19 +19,19 @@ type decisions struct {
 	receipts map[replica.Target]*receipts // guarded by known.mu
 }
 
-// Intend publishes an operator's decision, which outranks every known decision about its target.
-// Intend sets By, At and Counter, and returns the completed decision. The decision is gossiped, and
-// also sent to each live peer over TCP at once. OnIntent is not called.
+// Decide publishes an operator's decision, which outranks every known decision about its target.
+// Decide sets By, At and Counter, and returns the completed decision. The decision is gossiped, and
+// also sent to each live peer over TCP at once. OnDecision is not called.
 //
 // In two cases the caller sets Counter. A withdrawal has the Counter of the decision that it ends,
 // so that it never ends a newer one, however late or often it is sent. For a [Grant], all steps of
 // one request have the same Counter, and the next request needs a higher one. If a peer's decision
-// outranks the caller's in either case, Intend returns the peer's decision.
-func (m *Mesh) Intend(i Intent) (Intent, error) {
+// outranks the caller's in either case, Decide returns the peer's decision.
+func (m *Mesh) Decide(i Decision) (Decision, error) {
 	if _, err := rawID(i.Target); err != nil {
 		return i, err
 	}
-	if enumNumber[IntentKind, wire.Decision_Kind](kinds, i.Kind) == 0 {
+	if enumNumber[DecisionKind, wire.Decision_Kind](kinds, i.Kind) == 0 {
 		return i, fmt.Errorf("gossip: %q is not a kind of decision", i.Kind)
 	}
 	if len(i.Name) > wire.MaxPerson {
@@ -42,11 +42,11 @@ func (m *Mesh) Intend(i Intent) (Intent, error) {
 		return i, err
 	}
 	m.endpoint.sendTo(func(string) bool { return true }, wire.Encode(&wire.Message{Decisions: []*wire.Decision{d}}))
-	return intentOf(d)
+	return decisionOf(d)
 }
 
 // decide completes i, and enters it into the replica. It returns the decision that is in effect afterwards.
-func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
+func (ds *decisions) decide(i *Decision) (*wire.Decision, error) {
 	now := time.Now()
 	ds.known.mu.Lock()
 	defer ds.known.mu.Unlock()
@@ -66,7 +66,7 @@ func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
 	if !wire.ValidSequence(i.Counter) {
 		return nil, errors.New("gossip: a peer has sent a decision with the highest possible counter, so none can follow it: stop all nodes, remove their state files, and start them")
 	}
-	d := encodeIntent(*i)
+	d := encodeDecision(*i)
 	switch ds.known.replica.Decide(d, now) {
 	case replica.Changed:
 		ds.outbox.decision(d)
@@ -84,13 +84,13 @@ func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
 // Import restores decisions from an earlier [Mesh.Export]. It may be called before or after Start.
 // A newer decision, here or at a peer, still wins. No hook is called. The result joins one error
 // for each decision that was refused.
-func (m *Mesh) Import(intents []Intent) error {
+func (m *Mesh) Import(decisions []Decision) error {
 	var problems []error
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
 	now := time.Now()
-	for _, i := range intents {
-		d := encodeIntent(i)
+	for _, i := range decisions {
+		d := encodeDecision(i)
 		_, err := rawID(i.Target)
 		if err != nil {
 			problems = append(problems, err)
@@ -113,17 +113,17 @@ func (m *Mesh) Import(intents []Intent) error {
 
 // Export returns all known decisions, also those that were withdrawn or have ended,
 // to be saved and imported again after a restart of all nodes.
-func (m *Mesh) Export() []Intent {
+func (m *Mesh) Export() []Decision {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
-	intents := []Intent{}
+	decisions := []Decision{}
 	for _, d := range m.known.replica.Decisions() {
-		if i, err := intentOf(d); err == nil && int(d.GetKind()) < len(kinds) {
-			intents = append(intents, i)
+		if i, err := decisionOf(d); err == nil && int(d.GetKind()) < len(kinds) {
+			decisions = append(decisions, i)
 		}
 	}
-	slices.SortFunc(intents, func(a, b Intent) int {
+	slices.SortFunc(decisions, func(a, b Decision) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Target, b.Target))
 	})
-	return intents
+	return decisions
 }

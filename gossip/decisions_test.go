@@ -15,7 +15,7 @@ func TestDecisionReachesAllNodesWithinASecond(t *testing.T) {
 		nodes := startMesh(t, 5)
 		until := time.Now().Add(time.Hour).UTC().Truncate(time.Millisecond)
 		started := time.Now()
-		want, err := nodes[2].Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: true, Until: until, Reason: "left the team"})
+		want, err := nodes[2].Decide(Decision{Kind: Revoke, Target: ClientID("alice"), On: true, Until: until, Reason: "left the team"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -23,19 +23,19 @@ func TestDecisionReachesAllNodesWithinASecond(t *testing.T) {
 			if i == 2 {
 				continue
 			}
-			within(t, time.Second, "the revocation", func() bool { return len(n.gotIntents()) == 1 })
-			if diff := cmp.Diff([]Intent{want}, n.gotIntents()); diff != "" {
+			within(t, time.Second, "the revocation", func() bool { return len(n.gotDecisions()) == 1 })
+			if diff := cmp.Diff([]Decision{want}, n.gotDecisions()); diff != "" {
 				t.Errorf("%s got (-want +got):\n%s", n.name, diff)
 			}
-			if diff := cmp.Diff([]Intent{want}, n.holding()); diff != "" {
+			if diff := cmp.Diff([]Decision{want}, n.holding()); diff != "" {
 				t.Errorf("the snapshot of %s (-want +got):\n%s", n.name, diff)
 			}
 		}
 		t.Logf("all four others got it after %v", time.Since(started))
 		if want.By != nodes[2].name || want.Counter != uint64(want.At.UnixMilli()) || want.At.IsZero() || want.Reason == "" {
-			t.Errorf("the intent is %+v", want)
+			t.Errorf("the decision is %+v", want)
 		}
-		if got := nodes[2].gotIntents(); len(got) != 0 {
+		if got := nodes[2].gotDecisions(); len(got) != 0 {
 			t.Errorf("the node of the decision got it: %v", got)
 		}
 	})
@@ -45,9 +45,9 @@ func TestLastDecisionWins(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 3)
 		var last uint64
-		decide := func(n *node, on bool) Intent {
+		decide := func(n *node, on bool) Decision {
 			t.Helper()
-			i, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: on, Counter: last})
+			i, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, On: on, Counter: last})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -79,7 +79,7 @@ func TestConcurrentDecisionsConverge(t *testing.T) {
 		nodes := startMesh(t, 2)
 		lan.cut("all", nodes[:1], nodes[1:])
 		for _, n := range nodes {
-			if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true, Reason: n.name}); err != nil {
+			if _, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, On: true, Reason: n.name}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -96,14 +96,14 @@ func TestConcurrentDecisionsConverge(t *testing.T) {
 func TestARefusalOutranksAnApproval(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 2)
-		decide := func(n *node, i Intent) {
+		decide := func(n *node, i Decision) {
 			t.Helper()
-			if _, err := n.Intend(i); err != nil {
+			if _, err := n.Decide(i); err != nil {
 				t.Fatal(err)
 			}
 		}
 		agree := func() bool { return len(nodes[1].Export()) > 0 && cmp.Equal(nodes[0].Export(), nodes[1].Export()) }
-		request := Intent{Kind: Grant, Target: GrantID("ann", "prod", "all"), Name: "ann", On: true, Request: "1", Wanted: time.Hour, Counter: 1}
+		request := Decision{Kind: Grant, Target: GrantID("ann", "prod", "all"), Name: "ann", On: true, Request: "1", Wanted: time.Hour, Counter: 1}
 		decide(nodes[0], request)
 		within(t, 2*time.Second, "the request", agree)
 		lan.cut("all", nodes[:1], nodes[1:])
@@ -111,9 +111,9 @@ func TestARefusalOutranksAnApproval(t *testing.T) {
 		if refused.name > granted.name {
 			refused, granted = granted, refused
 		}
-		decide(refused, Intent{Kind: Grant, Target: request.Target, Name: "ann", Counter: 1})
+		decide(refused, Decision{Kind: Grant, Target: request.Target, Name: "ann", Counter: 1})
 		for range 5 {
-			decide(granted, Intent{Kind: Drain, Target: upstreamA, On: true})
+			decide(granted, Decision{Kind: Drain, Target: upstreamA, On: true})
 		}
 		request.Wanted, request.ApprovedBy = 0, "bob"
 		decide(granted, request)
@@ -124,7 +124,7 @@ func TestARefusalOutranksAnApproval(t *testing.T) {
 				t.Errorf("what was refused is granted: %+v", i)
 			}
 		}
-		won, err := granted.Intend(request)
+		won, err := granted.Decide(request)
 		if err != nil || won.On {
 			t.Errorf("an approval after the refusal: %+v, %v", won, err)
 		}
@@ -134,16 +134,16 @@ func TestARefusalOutranksAnApproval(t *testing.T) {
 func TestDecisionsSurviveRestarts(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 2)
-		if _, err := nodes[0].Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: true}); err != nil {
+		if _, err := nodes[0].Decide(Decision{Kind: Revoke, Target: ClientID("alice"), On: true}); err != nil {
 			t.Fatal(err)
 		}
-		within(t, 2*time.Second, "the revocation", func() bool { return len(nodes[1].gotIntents()) == 1 })
+		within(t, 2*time.Second, "the revocation", func() bool { return len(nodes[1].gotDecisions()) == 1 })
 		if err := nodes[0].Stop(); err != nil {
 			t.Fatal(err)
 		}
 		// The other lives: who comes back learns it from there.
 		again := start(t, peersOf(nodes[1]))
-		within(t, 5*time.Second, "the revocation again", func() bool { return len(again.gotIntents()) == 1 })
+		within(t, 5*time.Second, "the revocation again", func() bool { return len(again.gotDecisions()) == 1 })
 
 		// All go. What one of them wrote down is there when they come back.
 		kept := again.Export()
@@ -161,11 +161,11 @@ func TestDecisionsSurviveRestarts(t *testing.T) {
 			t.Fatal(err)
 		}
 		second := start(t, peersOf(first))
-		within(t, 5*time.Second, "the revocation from a file", func() bool { return len(second.gotIntents()) == 1 })
-		if got := first.gotIntents(); len(got) != 0 {
+		within(t, 5*time.Second, "the revocation from a file", func() bool { return len(second.gotDecisions()) == 1 })
+		if got := first.gotDecisions(); len(got) != 0 {
 			t.Errorf("the node that imported got: %v", got)
 		}
-		if i, err := second.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), Counter: kept[0].Counter}); err != nil || i.Counter != kept[0].Counter+1 {
+		if i, err := second.Decide(Decision{Kind: Revoke, Target: ClientID("alice"), Counter: kept[0].Counter}); err != nil || i.Counter != kept[0].Counter+1 {
 			t.Errorf("a decision after the import is %+v, %v", i, err)
 		}
 	})
@@ -174,35 +174,35 @@ func TestDecisionsSurviveRestarts(t *testing.T) {
 // A pending lift is sent again after a crash, and a peer's decision can arrive just before it.
 func TestALiftEndsOnlyTheRevocationThatItNames(t *testing.T) {
 	n := unstarted(t)
-	revocation := Intent{Kind: Revoke, Target: ClientID("alice"), On: true, By: "peer", Counter: 7}
-	lift := Intent{Kind: Revoke, Target: revocation.Target, Counter: 7}
-	if err := n.Import([]Intent{revocation}); err != nil {
+	revocation := Decision{Kind: Revoke, Target: ClientID("alice"), On: true, By: "peer", Counter: 7}
+	lift := Decision{Kind: Revoke, Target: revocation.Target, Counter: 7}
+	if err := n.Import([]Decision{revocation}); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if got, err := n.Intend(lift); err != nil || got.On || got.Counter != 8 {
+		if got, err := n.Decide(lift); err != nil || got.On || got.Counter != 8 {
 			t.Errorf("got %+v, %v; want a lift with counter 8", got, err)
 		}
 	}
 	revocation.Counter = 8
-	if err := n.Import([]Intent{revocation}); err != nil {
+	if err := n.Import([]Decision{revocation}); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := n.Intend(lift); err != nil || !got.On {
+	if got, err := n.Decide(lift); err != nil || !got.On {
 		t.Errorf("got %+v, %v; want the newer revocation", got, err)
 	}
 }
 
 func TestImportedDecisionDoesNotReplaceALaterOne(t *testing.T) {
 	n := unstarted(t)
-	on, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true})
+	on, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, On: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, Counter: on.Counter}); err != nil {
+	if _, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, Counter: on.Counter}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Import([]Intent{on}); err != nil {
+	if err := n.Import([]Decision{on}); err != nil {
 		t.Fatal(err)
 	}
 	if all := n.Export(); len(all) != 1 || all[0].On {
@@ -212,28 +212,28 @@ func TestImportedDecisionDoesNotReplaceALaterOne(t *testing.T) {
 
 func TestImportRefusesInvalidDecisions(t *testing.T) {
 	n := unstarted(t)
-	good := Intent{Kind: Drain, Target: upstreamA, On: true, By: "a", Counter: 1}
-	for name, spoil := range map[string]func(*Intent){
-		"kind":    func(i *Intent) { i.Kind = "reboot" },
-		"target":  func(i *Intent) { i.Target = "prod" },
-		"author":  func(i *Intent) { i.By = "" },
-		"counter": func(i *Intent) { i.Counter = 0 },
-		"order":   func(i *Intent) { i.Counter = wire.MaxSequence },
+	good := Decision{Kind: Drain, Target: upstreamA, On: true, By: "a", Counter: 1}
+	for name, spoil := range map[string]func(*Decision){
+		"kind":    func(i *Decision) { i.Kind = "reboot" },
+		"target":  func(i *Decision) { i.Target = "prod" },
+		"author":  func(i *Decision) { i.By = "" },
+		"counter": func(i *Decision) { i.Counter = 0 },
+		"order":   func(i *Decision) { i.Counter = wire.MaxSequence },
 	} {
 		bad := good
 		spoil(&bad)
-		if err := n.Import([]Intent{bad}); err == nil {
-			t.Errorf("an intent with a bad %s was taken", name)
+		if err := n.Import([]Decision{bad}); err == nil {
+			t.Errorf("a decision with a bad %s was taken", name)
 		}
 	}
-	if err := n.Import([]Intent{{Kind: "x"}, good}); err == nil || len(n.Export()) != 1 {
-		t.Errorf("one bad intent besides a good one: %v, %v", err, n.Export())
+	if err := n.Import([]Decision{{Kind: "x"}, good}); err == nil || len(n.Export()) != 1 {
+		t.Errorf("one bad decision besides a good one: %v, %v", err, n.Export())
 	}
 }
 
 func TestDecisionsThatEndedLongAgoAreIgnored(t *testing.T) {
 	n := unstarted(t)
-	ended := Intent{Kind: Revoke, Target: ClientID("bob"), On: true, By: "x", Counter: 7}
+	ended := Decision{Kind: Revoke, Target: ClientID("bob"), On: true, By: "x", Counter: 7}
 	for name, c := range map[string]struct {
 		until time.Time
 		want  int
@@ -245,7 +245,7 @@ func TestDecisionsThatEndedLongAgoAreIgnored(t *testing.T) {
 			ended.Target = ClientID(name)
 			ended.Until = c.until
 			before := len(n.Export())
-			n.take(encodeIntent(ended))
+			n.take(encodeDecision(ended))
 			if got := len(n.Export()) - before; got != c.want {
 				t.Errorf("%d were taken, want %d", got, c.want)
 			}
@@ -260,19 +260,19 @@ func TestWithdrawnDecisionsMakeRoomForNewOnes(t *testing.T) {
 	n := unstarted(t)
 	now := time.Now()
 	for i := range wire.MaxDecisions {
-		d := encodeIntent(Intent{Kind: Drain, Target: ClientID(string(rune(i + 1000))), On: i != 5, By: "a", Counter: uint64(i + 1)})
+		d := encodeDecision(Decision{Kind: Drain, Target: ClientID(string(rune(i + 1000))), On: i != 5, By: "a", Counter: uint64(i + 1)})
 		if n.known.replica.Decide(d, now) != replica.Changed {
 			t.Fatalf("decision %d was not taken", i)
 		}
 	}
-	on, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true})
+	on, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, On: true})
 	if err != nil {
 		t.Errorf("the one that was taken back made no room: %v", err)
 	}
-	if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamB, On: true}); err == nil {
+	if _, err := n.Decide(Decision{Kind: Drain, Target: upstreamB, On: true}); err == nil {
 		t.Error("more decisions hold than there is room for")
 	}
-	if off, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, Counter: on.Counter}); err != nil || off.On {
+	if off, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, Counter: on.Counter}); err != nil || off.On {
 		t.Errorf("taking one back needs no room: %v", err)
 	}
 }

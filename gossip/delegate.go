@@ -25,7 +25,7 @@ type delegate struct {
 }
 
 // NodeMeta implements [memberlist.Delegate]. A node has no metadata, because it publishes its
-// [Particulars] as a fact.
+// [NodeInfo] as a fact.
 func (d *delegate) NodeMeta(int) []byte { return nil }
 
 // NotifyMsg implements [memberlist.Delegate]: it handles one fact, decision, receipt or report.

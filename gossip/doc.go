@@ -20,7 +20,7 @@
 //
 // Credentials, tokens and requests to clusters are never sent. Upstreams, configured clients and grants are
 // identified by hashes ([UpstreamID], [ClientID], [GrantID]). Names that no configuration lists are sent as text
-// in an [Intent], together with the reasons given: the names of revoked persons and client credentials, and those
+// in a [Decision], together with the reasons given: the names of revoked persons and client credentials, and those
 // of a grant's requester and approvers. Anyone who has the key can read them, and is trusted; see memberlist's
 // SECURITY.md. Facts are only advice: nothing in this package decides about requests.
 package gossip

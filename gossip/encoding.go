@@ -20,7 +20,7 @@ var (
 	breakers = []string{
 		wire.Observation_CLOSED: "closed", wire.Observation_HALF_OPEN: "half-open", wire.Observation_OPEN: "open",
 	}
-	kinds = []IntentKind{
+	kinds = []DecisionKind{
 		wire.Decision_DRAIN: Drain, wire.Decision_REVOKE: Revoke,
 		wire.Decision_GRANT: Grant, wire.Decision_REMOVE: Remove,
 	}
@@ -88,8 +88,8 @@ func validRelay(address string) string {
 	return address
 }
 
-func particularsOf(p *wire.Particulars) Particulars {
-	return Particulars{
+func nodeInfoOf(p *wire.NodeInfo) NodeInfo {
+	return NodeInfo{
 		Version: p.GetVersion(), ConfigHash: p.GetConfigHash(),
 		AdminAddress: p.GetAdminAddress(), RelayAddress: validRelay(p.GetRelayAddress()),
 		Started: wire.Time(p.GetStartedMs()),
@@ -97,11 +97,11 @@ func particularsOf(p *wire.Particulars) Particulars {
 	}
 }
 
-// encodeIntent returns i as it is sent. Its target must be valid.
-func encodeIntent(i Intent) *wire.Decision {
+// encodeDecision returns i as it is sent. Its target must be valid.
+func encodeDecision(i Decision) *wire.Decision {
 	target, _ := hex.DecodeString(i.Target)
 	return &wire.Decision{
-		Kind: enumNumber[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter, By: i.By,
+		Kind: enumNumber[DecisionKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter, By: i.By,
 		Body: wire.Body((&wire.Verdict{
 			On: i.On, UntilMs: wire.Milliseconds(i.Until),
 			Reason: wire.Cut(i.Reason, wire.MaxReason), AtMs: wire.Milliseconds(i.At), Name: i.Name,
@@ -112,9 +112,9 @@ func encodeIntent(i Intent) *wire.Decision {
 	}
 }
 
-func intentOf(d *wire.Decision) (Intent, error) {
+func decisionOf(d *wire.Decision) (Decision, error) {
 	v, err := d.Verdict()
-	return Intent{
+	return Decision{
 		Kind: enumName(kinds, d.GetKind()), Target: hex.EncodeToString(d.GetTarget()), Counter: d.GetCounter(), By: d.GetBy(),
 		On: v.GetOn(), Until: wire.Time(v.GetUntilMs()), Reason: v.GetReason(), At: wire.Time(v.GetAtMs()), Name: v.GetName(),
 		Request: v.GetRequest(), Wanted: time.Duration(v.GetWantedMs()) * time.Millisecond,

@@ -175,7 +175,7 @@ func (e *endpoint) sendTo(wanted func(node string) bool, raw []byte) {
 		sendGuard.GoIn(&e.senders, func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			e.metrics.countSent(sentIntent, len(raw))
+			e.metrics.countSent(sentDecision, len(raw))
 			if err := members.SendReliable(p.node(), raw); err != nil && !e.closed.Load() {
 				e.options.Log.Debug("cannot send a decision or a receipt to the peer by a connection",
 					zap.String("peer", p.name), zap.Error(err))

@@ -68,7 +68,7 @@ func TestAddressInUseIsTriedAgain(t *testing.T) {
 		peer := start(t)
 		other := start(t)
 		n := troubled(t, "address already in use", at(other.Addr().String()), peersOf(peer))
-		i, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true})
+		i, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, On: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func TestAddressInUseIsTriedAgain(t *testing.T) {
 		}
 		n.recovers()
 		within(t, 3*time.Second, "what it saw and decided meanwhile", func() bool {
-			got := peer.gotIntents()
+			got := peer.gotDecisions()
 			return len(got) == 1 && got[0].Counter == i.Counter && peer.states(upstreamA)[n.name] == StateDown
 		})
 	})

@@ -62,8 +62,8 @@ type Load struct {
 	Streams  uint64 // watches, log follows, upgrades
 }
 
-// Particulars is the metadata that a node publishes about itself.
-type Particulars struct {
+// NodeInfo is the metadata that a node publishes about itself.
+type NodeInfo struct {
 	// Version is the program's version, at most 64 bytes.
 	Version string
 	// ConfigHash identifies the configuration, at most 64 bytes. Nodes whose
@@ -84,24 +84,24 @@ type Particulars struct {
 	Load Load
 }
 
-// IntentKind is the kind of an operator's decision.
-type IntentKind string
+// DecisionKind is the kind of an operator's decision.
+type DecisionKind string
 
-// The kinds of intent.
+// The kinds of decision.
 const (
 	// Drain stops new requests to an upstream.
-	Drain IntentKind = "drain"
+	Drain DecisionKind = "drain"
 	// Revoke withdraws a client's permissions.
-	Revoke IntentKind = "revoke"
+	Revoke DecisionKind = "revoke"
 	// Grant gives a client the permissions that it has asked for in an access request.
-	Grant IntentKind = "grant"
+	Grant DecisionKind = "grant"
 	// Remove takes a node out of the installation: see [Removal].
-	Remove IntentKind = "remove"
+	Remove DecisionKind = "remove"
 )
 
-// Intent is a decision that an operator made on one of the nodes.
-type Intent struct {
-	Kind IntentKind `json:"kind"`
+// Decision is a decision that an operator made on one of the nodes.
+type Decision struct {
+	Kind DecisionKind `json:"kind"`
 	// Target is the [UpstreamID], the [ClientID], the [GrantID] or the [HostID] that it is about.
 	Target string `json:"target"`
 	// Name is the target's name, at most 320 bytes. A node whose configuration lacks the target
@@ -134,11 +134,11 @@ type Intent struct {
 	// fit into a message are left out, beginning with the last. Releases up to v0.11.0 have none.
 	Covers revocable.Record `json:"covers,omitempty"`
 	// Counter orders the decisions about a target. The highest counter wins, and among equal
-	// counters the greatest name in By. [Mesh.Intend] sets it. All steps of one request for a
+	// counters the greatest name in By. [Mesh.Decide] sets it. All steps of one request for a
 	// [Grant] have the same counter. Among those, an ended grant beats a granted one, which beats a
 	// pending one.
 	Counter uint64 `json:"counter"`
 }
 
-// Expired reports whether the intent has ended by itself.
-func (i Intent) Expired(now time.Time) bool { return !i.Until.IsZero() && !now.Before(i.Until) }
+// Expired reports whether the decision has ended by itself.
+func (i Decision) Expired(now time.Time) bool { return !i.Until.IsZero() && !now.Before(i.Until) }

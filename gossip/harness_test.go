@@ -57,7 +57,7 @@ type node struct {
 
 	mu           sync.Mutex
 	observations []Observation
-	intents      []Intent
+	decisions    []Decision
 	peerEvents   []Peer
 }
 
@@ -121,7 +121,7 @@ func unstarted(t *testing.T, settings ...setting) *node {
 	}
 	o := Options{Profile: quick(), Registerer: n.registry, Listen: lan.listen}
 	o.OnObservation = func(o Observation) { n.mu.Lock(); n.observations = append(n.observations, o); n.mu.Unlock() }
-	o.OnIntent = func(i Intent) { n.mu.Lock(); n.intents = append(n.intents, i); n.mu.Unlock() }
+	o.OnDecision = func(i Decision) { n.mu.Lock(); n.decisions = append(n.decisions, i); n.mu.Unlock() }
 	o.OnPeer = func(p Peer) { n.mu.Lock(); n.peerEvents = append(n.peerEvents, p); n.mu.Unlock() }
 	for _, s := range settings {
 		s(&c, &o)
@@ -198,10 +198,10 @@ func stays(t *testing.T, during time.Duration, what string, ok func() bool) {
 	}
 }
 
-func (n *node) gotIntents() []Intent {
+func (n *node) gotDecisions() []Decision {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return append([]Intent(nil), n.intents...)
+	return append([]Decision(nil), n.decisions...)
 }
 
 func (n *node) gotObservations() []Observation {
@@ -235,9 +235,9 @@ func (n *node) observed(upstream string) []Observation {
 	return n.known.observations(func(o Observation) bool { return o.Upstream == upstream })
 }
 
-// holding returns the intents that hold.
-func (n *node) holding() []Intent {
-	return slices.DeleteFunc(n.Export(), func(i Intent) bool { return !i.On || i.Expired(time.Now()) })
+// holding returns the decisions that hold.
+func (n *node) holding() []Decision {
+	return slices.DeleteFunc(n.Export(), func(i Decision) bool { return !i.On || i.Expired(time.Now()) })
 }
 
 func (n *node) states(upstream string) map[string]State {

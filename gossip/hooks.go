@@ -95,14 +95,14 @@ func (h *hooks) observation(node string, s replica.Subject) {
 	})
 }
 
-// intent queues a call of OnIntent for a peer's decision about target.
-func (h *hooks) intent(target replica.Target) {
+// decision queues a call of OnDecision for a peer's decision about target.
+func (h *hooks) decision(target replica.Target) {
 	h.add(target, func() {
 		h.known.mu.Lock()
 		d := h.known.replica.Decision(target)
 		h.known.mu.Unlock()
-		if i, err := intentOf(d); d != nil && err == nil {
-			h.options.OnIntent(i)
+		if i, err := decisionOf(d); d != nil && err == nil {
+			h.options.OnDecision(i)
 		}
 	})
 }

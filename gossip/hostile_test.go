@@ -252,7 +252,7 @@ func TestNonsenseOfAPeerIsIgnoredAndCounted(t *testing.T) {
 				n.take(&wire.Decision{Kind: 99, Target: []byte("12345678"), Counter: 1, By: "x", Body: []byte("\x08\x01")})
 			}, ignoredKind},
 			"a decision that ended in 1970": {func() {
-				n.take(encodeIntent(Intent{Kind: Drain, Target: upstreamA, Until: time.UnixMilli(5), Counter: 1, By: "x"}))
+				n.take(encodeDecision(Decision{Kind: Drain, Target: upstreamA, Until: time.UnixMilli(5), Counter: 1, By: "x"}))
 			}, ignoredExpired},
 		} {
 			before := n.metric("ignored_total", c.reason)

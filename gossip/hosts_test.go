@@ -31,7 +31,7 @@ func advertising(t *testing.T, name string, others ...*node) *node {
 // silentAfter revokes a client, and returns who is named as not having confirmed that.
 func (n *node) silentAfter() []string {
 	n.t.Helper()
-	i, err := n.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: true})
+	i, err := n.Decide(Decision{Kind: Revoke, Target: ClientID("alice"), On: true})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestAHostThatIsAwayIsExpectedUntilItIsRemoved(t *testing.T) {
 			t.Errorf("after a restart, silent are %q", silent)
 		}
 
-		if _, err := restarted.Intend(Removal("b", known[0].Address, known[0].Services)); err != nil {
+		if _, err := restarted.Decide(Removal("b", known[0].Address, known[0].Services)); err != nil {
 			t.Fatal(err)
 		}
 		if silent := restarted.silentAfter(); len(silent) != 0 || restarted.totals().failed != 0 || restarted.KnownPeers() != nil {
@@ -140,7 +140,7 @@ func TestAReplacedKeyIsUsedOnceAllPeersHaveIt(t *testing.T) {
 			}
 		}
 		stays(t, 10*time.Second, "the old key, which one peer needs", func() bool { return whole(all) && nodes[0].Snapshot().KeyIDs[0] == old })
-		if _, err := nodes[0].Intend(Removal(stolen.name, stolen.Addr().String(), nil)); err != nil {
+		if _, err := nodes[0].Decide(Removal(stolen.name, stolen.Addr().String(), nil)); err != nil {
 			t.Fatal(err)
 		}
 		within(t, 10*time.Second, "the end of the old key", func() bool {

@@ -78,7 +78,7 @@ func (i *inbox) factChanged(node string, before, f *wire.Fact, now time.Time) (i
 		} else {
 			i.metrics.ignore(ignoredUpstream)
 		}
-	case wire.Fact_PARTICULARS:
+	case wire.Fact_NODE_INFO:
 		if p == nil {
 			return true
 		}
@@ -101,7 +101,7 @@ func (i *inbox) factChanged(node string, before, f *wire.Fact, now time.Time) (i
 // describe notes what a peer publishes about itself, and reports whether more than
 // the load has changed.
 func (p *peer) describe(before, f *wire.Fact) (changed bool) {
-	facts, err := f.Particulars()
+	facts, err := f.NodeInfo()
 	if err != nil {
 		return false
 	}
@@ -111,7 +111,7 @@ func (p *peer) describe(before, f *wire.Fact) (changed bool) {
 	if before == nil {
 		return true
 	}
-	previous, err := before.Particulars()
+	previous, err := before.NodeInfo()
 	if err != nil {
 		return true
 	}
@@ -134,7 +134,7 @@ func (i *inbox) decision(d *wire.Decision, forward bool, now time.Time) {
 	}
 	if int(d.GetKind()) < len(kinds) {
 		i.hooks.removal(d)
-		i.hooks.intent(replica.TargetOf(d))
+		i.hooks.decision(replica.TargetOf(d))
 	} else {
 		i.metrics.ignore(ignoredKind)
 	}

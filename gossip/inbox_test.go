@@ -30,12 +30,12 @@ func TestOnJoinFollowsAnyFirstFullStateOfAPeer(t *testing.T) {
 	})
 }
 
-func TestOnPeerReportsParticularsThatReturnAfterTheyExpired(t *testing.T) {
+func TestOnPeerReportsNodeInfoThatReturnsAfterItExpired(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		const relay = "127.0.0.1:7947"
 		n := start(t)
 		other := start(t)
-		other.Describe(Particulars{RelayAddress: relay})
+		other.Describe(NodeInfo{RelayAddress: relay})
 		member := &memberlist.Node{Name: other.name, Addr: net.IP(other.ip.AsSlice()), Port: 1}
 		reported := func() string {
 			synctest.Wait()
@@ -80,7 +80,7 @@ func TestNoKindOfFactOfThisReleaseCountsAsUnknown(t *testing.T) {
 func TestAPeerForwardsADecisionOnce(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		origin := start(t)
-		if _, err := origin.Intend(Intent{Kind: Revoke, Target: ClientID("ann"), On: true}); err != nil {
+		if _, err := origin.Decide(Decision{Kind: Revoke, Target: ClientID("ann"), On: true}); err != nil {
 			t.Fatal(err)
 		}
 		state, err := wire.Decode(origin.endpoint.delegate.LocalState(false))

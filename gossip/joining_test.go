@@ -9,14 +9,14 @@ import (
 func TestOnJoinComesAfterTheFirstDecisions(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		first := start(t)
-		if _, err := first.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: true}); err != nil {
+		if _, err := first.Decide(Decision{Kind: Revoke, Target: ClientID("alice"), On: true}); err != nil {
 			t.Fatal(err)
 		}
 		type joined struct{ reported, known int }
 		calls := make(chan joined, 8)
 		var n *node
 		n = unstarted(t, peersOf(first), func(_ *Config, o *Options) {
-			o.OnJoin = func() { calls <- joined{len(n.gotIntents()), len(n.Export())} }
+			o.OnJoin = func() { calls <- joined{len(n.gotDecisions()), len(n.Export())} }
 		})
 		if err := n.Start(t.Context()); err != nil {
 			t.Fatal(err)
@@ -45,10 +45,10 @@ func TestNodeThatAnnouncesToLeaveIsStillAlive(t *testing.T) {
 			last := events[len(events)-1]
 			return last.Name == leaving.name && last.Leaving
 		})
-		if _, err := nodes[0].Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: true}); err != nil {
+		if _, err := nodes[0].Decide(Decision{Kind: Revoke, Target: ClientID("alice"), On: true}); err != nil {
 			t.Fatal(err)
 		}
-		within(t, time.Second, "a decision of meanwhile", func() bool { return len(leaving.gotIntents()) == 1 })
+		within(t, time.Second, "a decision of meanwhile", func() bool { return len(leaving.gotDecisions()) == 1 })
 		if err := leaving.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -71,7 +71,7 @@ func TestLeavingAloneTwiceOrUnstartedIsNotAnError(t *testing.T) {
 	if err := n.Leave(t.Context()); err != nil {
 		t.Errorf("after Stop: %v", err)
 	}
-	if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true}); err != nil {
+	if _, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, On: true}); err != nil {
 		t.Errorf("a decision after Stop, which is to be saved: %v", err)
 	}
 }
@@ -204,7 +204,7 @@ func TestHooksMayCallTheMesh(t *testing.T) {
 		called := make(chan Snapshot, 1)
 		n := unstarted(t, func(_ *Config, o *Options) {
 			o.OnPeer = func(Peer) {
-				_, _ = mesh.Intend(Intent{Kind: Drain, Target: upstreamA, On: true})
+				_, _ = mesh.Decide(Decision{Kind: Drain, Target: upstreamA, On: true})
 				select {
 				case called <- mesh.Snapshot():
 				default:
@@ -216,7 +216,7 @@ func TestHooksMayCallTheMesh(t *testing.T) {
 			t.Fatal(err)
 		}
 		peer := start(t, peersOf(n))
-		within(t, 3*time.Second, "the hook's intent", func() bool { return len(peer.gotIntents()) > 0 })
+		within(t, 3*time.Second, "the hook's decision", func() bool { return len(peer.gotDecisions()) > 0 })
 		if s := <-called; len(s.Peers) != 1 {
 			t.Errorf("in the hook there were %d peers", len(s.Peers))
 		}

@@ -153,22 +153,22 @@ func TestOfTwoNodesNoneIsIsolated(t *testing.T) {
 	})
 }
 
-func TestParticularsAndLoadReachThePeers(t *testing.T) {
+func TestNodeInfoAndLoadReachThePeers(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 2)
-		want := Particulars{
+		want := NodeInfo{
 			Version: "v1.2.3", ConfigHash: "abc", AdminAddress: "127.0.0.1:9801",
 			Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Load: Load{InFlight: 1, Streams: 2},
 		}
 		nodes[0].Describe(want)
-		nodes[1].Describe(Particulars{ConfigHash: "abc"})
+		nodes[1].Describe(NodeInfo{ConfigHash: "abc"})
 		name := nodes[0].name
-		within(t, 3*time.Second, "the particulars", func() bool { return nodes[1].peer(name).Version == want.Version })
+		within(t, 3*time.Second, "the node info", func() bool { return nodes[1].peer(name).Version == want.Version })
 		want.Load = Load{InFlight: 40}
 		nodes[0].Describe(want)
 		within(t, 10*time.Second, "the load", func() bool { return nodes[1].peer(name).Load == want.Load })
-		if diff := cmp.Diff(want, nodes[1].peer(name).Particulars); diff != "" {
-			t.Errorf("particulars (-want +got):\n%s", diff)
+		if diff := cmp.Diff(want, nodes[1].peer(name).NodeInfo); diff != "" {
+			t.Errorf("node info (-want +got):\n%s", diff)
 		}
 		for _, p := range nodes[1].gotPeers() {
 			if p.Version == "" && p.Load != (Load{}) {
@@ -184,7 +184,7 @@ func TestNodeWithoutPeersQueuesNothing(t *testing.T) {
 		for range 100 {
 			n.see(upstreamA, StateDown)
 			n.see(upstreamA, StateReady)
-			if _, err := n.Intend(Intent{Kind: Drain, Target: upstreamA, On: true}); err != nil {
+			if _, err := n.Decide(Decision{Kind: Drain, Target: upstreamA, On: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -214,11 +214,11 @@ func TestInvalidFactsAndDecisionsAreNotPublished(t *testing.T) {
 	if err := n.Observe(Observation{Upstream: upstreamA, State: "FINE"}); err == nil {
 		t.Error("an invalid state was accepted")
 	}
-	if _, err := n.Intend(Intent{Kind: "reboot", Target: upstreamA}); err == nil {
-		t.Error("an intent of no kind was taken")
+	if _, err := n.Decide(Decision{Kind: "reboot", Target: upstreamA}); err == nil {
+		t.Error("a decision of no kind was taken")
 	}
-	if _, err := n.Intend(Intent{Kind: Drain, Target: "prod"}); err == nil {
-		t.Error("an intent without a target was taken")
+	if _, err := n.Decide(Decision{Kind: Drain, Target: "prod"}); err == nil {
+		t.Error("a decision without a target was taken")
 	}
 }
 

@@ -39,7 +39,7 @@ var ignoredReasons = []string{
 const (
 	sentUpdate    = "update"     // one fact or decision, over UDP
 	sentFullState = "full_state" // all facts and decisions
-	sentIntent    = "intent"     // one decision or receipt, over TCP
+	sentDecision  = "intent"     // one decision or receipt, over TCP
 	sentUsage     = "usage"      // clients' usage of their limits, over UDP
 
 	receivedNew   = "new"
@@ -87,7 +87,7 @@ func newMetrics() *metrics {
 			Buckets: []float64{.01, .025, .05, .1, .2, .3, .4, .6, .8, 1, 1.5, 2.5, 5, 10},
 		}),
 	}
-	for _, kind := range []string{sentUpdate, sentFullState, sentIntent, sentUsage} {
+	for _, kind := range []string{sentUpdate, sentFullState, sentDecision, sentUsage} {
 		m.sent.WithLabelValues(kind)
 		m.sentBytes.WithLabelValues(kind)
 	}
@@ -121,7 +121,7 @@ func (m *metrics) watch(read func() totals, pulse stall.Subject) {
 			newGauge("failed_peers", "Peers that failed.", func(t totals) int { return t.failed }),
 			newGauge("udp_blocked_peers", "Peers that are reached by TCP and not by UDP.", func(t totals) int { return t.blocked }),
 			newGauge("facts", "State entries held for all hosts.", func(t totals) int { return t.facts }),
-			newGauge("intents", "Operators' decisions, such as drains and revocations, including withdrawn ones.", func(t totals) int { return t.intents }),
+			newGauge("intents", "Operators' decisions, such as drains and revocations, including withdrawn ones.", func(t totals) int { return t.decisions }),
 			newGauge("messages_queued", "Messages waiting to be sent.", func(t totals) int { return t.queued }),
 			newGauge("drifted_peers", "Live peers whose configuration differs from this host's.", func(t totals) int { return t.drifted }),
 			newGauge("clock_skewed_peers", "Live peers whose clocks differ from this node's by more than five seconds.", func(t totals) int { return t.skewed }),

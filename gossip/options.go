@@ -32,15 +32,15 @@ type Options struct {
 	// OnObservation gets a peer's new observation of an upstream that is configured
 	// here: see [Mesh.Know].
 	OnObservation func(Observation)
-	// OnIntent is called with each new decision that arrives from another node. That includes this
+	// OnDecision is called with each new decision that arrives from another node. That includes this
 	// node's own decisions when they come back after a restart. Of two decisions about one target,
 	// the one in effect is reported last.
-	OnIntent func(Intent)
+	OnDecision func(Decision)
 	// OnJoin is called once: after the first exchange of all facts with a peer, and
-	// after OnIntent was called for all decisions that came with it.
+	// after OnDecision was called for all decisions that came with it.
 	OnJoin func()
 	// OnPeer is called when a peer joins, fails, leaves or is removed, and when its reachability,
-	// its services or its particulars change. A change of load alone is not reported.
+	// its services or its [NodeInfo] change. A change of load alone is not reported.
 	OnPeer func(Peer)
 	// OnMoves gets what a peer has passed to [Mesh.AnnounceMoves].
 	OnMoves func(Moves)
@@ -82,8 +82,8 @@ func (o Options) withDefaults() Options {
 	if o.OnObservation == nil {
 		o.OnObservation = func(Observation) {}
 	}
-	if o.OnIntent == nil {
-		o.OnIntent = func(Intent) {}
+	if o.OnDecision == nil {
+		o.OnDecision = func(Decision) {}
 	}
 	if o.OnJoin == nil {
 		o.OnJoin = func() {}

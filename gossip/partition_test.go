@@ -25,7 +25,7 @@ func TestPartitionHealsByItself(t *testing.T) {
 		})
 		nodes[0].see(upstreamA, StateDown)
 		nodes[3].see(upstreamA, StateReady)
-		if _, err := nodes[2].Intend(Intent{Kind: Drain, Target: upstreamB, On: true}); err != nil {
+		if _, err := nodes[2].Decide(Decision{Kind: Drain, Target: upstreamB, On: true}); err != nil {
 			t.Fatal(err)
 		}
 		pass(5 * time.Second)
@@ -51,10 +51,10 @@ func TestPartitionHealsByItself(t *testing.T) {
 func TestTheLaterRevocationWinsAfterAPartition(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startMesh(t, 2)
-		var last Intent
+		var last Decision
 		revoke := func(n *node, on bool) {
 			var err error
-			if last, err = n.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: on, Counter: last.Counter}); err != nil {
+			if last, err = n.Decide(Decision{Kind: Revoke, Target: ClientID("alice"), On: on, Counter: last.Counter}); err != nil {
 				t.Fatal(err)
 			}
 			pass(time.Second)
@@ -77,13 +77,13 @@ func TestALiftEndsNoNewerRevocationThanItKnewOf(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				nodes := startMesh(t, 2)
 				lan.cut("all", nodes[:1], nodes[1:])
-				first := Intent{Kind: Revoke, Target: ClientID("alice"), On: true, By: "third", Counter: uint64(time.Now().Add(ahead).UnixMilli())}
+				first := Decision{Kind: Revoke, Target: ClientID("alice"), On: true, By: "third", Counter: uint64(time.Now().Add(ahead).UnixMilli())}
 				for i, on := range []bool{true, false} {
 					pass(time.Second)
-					if err := nodes[i].Import([]Intent{first}); err != nil {
+					if err := nodes[i].Import([]Decision{first}); err != nil {
 						t.Fatal(err)
 					}
-					if _, err := nodes[i].Intend(Intent{Kind: Revoke, Target: first.Target, On: on, Counter: first.Counter}); err != nil {
+					if _, err := nodes[i].Decide(Decision{Kind: Revoke, Target: first.Target, On: on, Counter: first.Counter}); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -120,11 +120,11 @@ func TestLastOfThreeNodesStillWorks(t *testing.T) {
 		}
 		within(t, 10*time.Second, "their failure", func() bool { return nodes[2].totals().alive == 0 })
 		nodes[2].see(upstreamA, StateReady)
-		if _, err := nodes[2].Intend(Intent{Kind: Drain, Target: upstreamA, On: true}); err != nil {
+		if _, err := nodes[2].Decide(Decision{Kind: Drain, Target: upstreamA, On: true}); err != nil {
 			t.Error(err)
 		}
 		if n := nodes[2]; len(n.Snapshot().Observations) != 1 || len(n.holding()) != 1 || n.outbox.len() != 0 {
-			t.Errorf("snapshot %+v, intents %v, %d messages queued", n.Snapshot(), n.holding(), n.outbox.len())
+			t.Errorf("snapshot %+v, decisions %v, %d messages queued", n.Snapshot(), n.holding(), n.outbox.len())
 		}
 	})
 }

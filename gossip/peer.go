@@ -44,5 +44,5 @@ type Peer struct {
 	Leaving bool
 	// Services are the URLs at which clients reach the peer, by the name of the listener.
 	Services map[string]string
-	Particulars
+	NodeInfo
 }

@@ -37,13 +37,13 @@ func (m *Mesh) Forget(upstream string) {
 	m.known.own.forget(observationAbout(raw))
 }
 
-// Describe publishes this node's particulars. A change of load alone is not sent at once, but with
+// Describe publishes this node's NodeInfo. A change of load alone is not sent at once, but with
 // the next exchange of all facts.
-func (m *Mesh) Describe(p Particulars) {
+func (m *Mesh) Describe(p NodeInfo) {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
-	before := m.known.own.particulars
-	m.known.own.particulars = p
+	before := m.known.own.nodeInfo
+	m.known.own.nodeInfo = p
 	if !before.Started.Equal(p.Started) || before.Version != p.Version || before.Drained != p.Drained || before.StateLost != p.StateLost ||
 		before.ConfigHash != p.ConfigHash || before.AdminAddress != p.AdminAddress || before.RelayAddress != p.RelayAddress {
 		m.known.own.describe(true)

@@ -27,10 +27,10 @@ type publisher struct {
 	awaitingEcho map[replica.Subject]published
 
 	// What the node publishes about itself.
-	particulars Particulars
-	keyIDs      []string
-	leaving     bool
-	described   time.Time // when that was last published
+	nodeInfo  NodeInfo
+	keyIDs    []string
+	leaving   bool
+	described time.Time // when that was last published
 
 	refuted     time.Time     // when the epoch was last raised
 	refuteAfter time.Duration // how long until it may be raised again
@@ -106,16 +106,16 @@ func isWithdrawn(f *wire.Fact) bool {
 	return len(f.GetUpstream()) > 0 && len(f.GetBody()) == 0
 }
 
-// describe publishes the node's particulars.
+// describe publishes the node's NodeInfo.
 func (a *publisher) describe(send bool) {
 	a.described = time.Now()
-	a.publish(replica.Subject{Kind: wire.Fact_PARTICULARS}, a.self(), send)
+	a.publish(replica.Subject{Kind: wire.Fact_NODE_INFO}, a.self(), send)
 }
 
-// self returns the node's particulars as they are sent.
+// self returns the node's [NodeInfo] as it is sent.
 func (a *publisher) self() []byte {
-	p := a.particulars
-	return wire.Body(&wire.Particulars{
+	p := a.nodeInfo
+	return wire.Body(&wire.NodeInfo{
 		Version: wire.Cut(p.Version, wire.MaxVersion), ConfigHash: wire.Cut(p.ConfigHash, wire.MaxHash),
 		AdminAddress: wire.Cut(p.AdminAddress, wire.MaxAddress), StartedMs: wire.Milliseconds(p.Started),
 		InFlight: p.Load.InFlight, Streams: p.Load.Streams, KeyIds: a.keyIDs, Leaving: a.leaving,
@@ -129,7 +129,7 @@ func (a *publisher) refresh(minAge time.Duration) {
 	if time.Since(a.described) < minAge {
 		return
 	}
-	f := a.replica.Fact(a.node, replica.Subject{Kind: wire.Fact_PARTICULARS})
+	f := a.replica.Fact(a.node, replica.Subject{Kind: wire.Fact_NODE_INFO})
 	if f == nil || !bytes.Equal(f.GetBody(), a.self()) {
 		a.describe(false)
 	}

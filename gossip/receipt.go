@@ -83,10 +83,10 @@ func (ds *decisions) receive(r *wire.Receipt) {
 
 // Confirm reports the local effect of a decision to the node that made it. Confirm does not
 // wait, and a receipt that cannot be delivered is not sent again.
-func (m *Mesh) Confirm(i Intent, r Receipt) {
+func (m *Mesh) Confirm(i Decision, r Receipt) {
 	target, _ := hex.DecodeString(i.Target) // the peer ignores a receipt with an invalid target
 	m.endpoint.sendTo(func(node string) bool { return node == i.By }, wire.Encode(&wire.Message{Receipt: &wire.Receipt{
-		Node: m.name, Kind: enumNumber[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
+		Node: m.name, Kind: enumNumber[DecisionKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
 		Unknown: r.Unknown, Ended: uint64(max(0, r.Ended)), Open: uint64(max(0, r.Open)), Used: r.Used,
 		Unsaved: r.Unsaved, Mistimed: r.Mistimed, AtMs: wire.Milliseconds(i.At), Similar: wire.Cut(r.Similar, wire.MaxPerson),
 		FollowsPeople: r.FollowsPeople, OtherAccount: wire.Cut(r.OtherAccount, wire.MaxPerson),
@@ -98,8 +98,8 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 // peers by name, then the addresses of configured peers that cannot be joined, both sorted, then
 // configured names that have never resolved, and then unknown nodes of [Options.Added]. A peer whose
 // version has no receipts counts as silent. A removed peer is in neither result.
-func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (got []Receipt, silent []string) {
-	about := replica.TargetOf(encodeIntent(Intent{Kind: kind, Target: target}))
+func (m *Mesh) Receipts(ctx context.Context, kind DecisionKind, target string) (got []Receipt, silent []string) {
+	about := replica.TargetOf(encodeDecision(Decision{Kind: kind, Target: target}))
 	added := m.options.Added()
 	for {
 		got, silent, more := m.decisions.collected(about, m.expected, added)

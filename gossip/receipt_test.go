@@ -22,9 +22,9 @@ func TestReceiptsNameWhoHasNotAnswered(t *testing.T) {
 		within(t, 10*time.Second, "the mesh", func() bool { return whole([]*node{a, b, old, cut}) })
 		lan.cut("all", []*node{cut}, []*node{a, b, old})
 		within(t, time.Minute, "the failure", func() bool { return a.peer("cut").State == PeerFailed })
-		revoke := func() Intent {
+		revoke := func() Decision {
 			t.Helper()
-			i, err := a.Intend(Intent{Kind: Revoke, Target: ClientID("alice"), On: true})
+			i, err := a.Decide(Decision{Kind: Revoke, Target: ClientID("alice"), On: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -61,7 +61,7 @@ func TestAPeerWhoseNameHasNeverResolvedIsSilent(t *testing.T) {
 		within(t, 10*time.Second, "the mesh", func() bool { return whole([]*node{a, b}) })
 		resolver.fail(errors.New("server misbehaving"))
 		within(t, 10*time.Minute, "the outage of DNS", func() bool { return len(a.expected.search.Failures().Lookups) == 5 })
-		removal, err := a.Intend(Removal("removed", "", nil))
+		removal, err := a.Decide(Removal("removed", "", nil))
 		if err != nil {
 			t.Fatal(err)
 		}

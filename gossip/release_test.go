@@ -37,7 +37,7 @@ func newerMessages(t *testing.T) (messages [][]byte) {
 	t.Helper()
 	n := unstarted(t, named("new"), func(_ *Config, o *Options) { o.epoch = 1 })
 	n.known.own.keyIDs = nil // the key is random
-	n.Describe(Particulars{Version: "new", RelayAddress: "10.1.0.1:7947"})
+	n.Describe(NodeInfo{Version: "new", RelayAddress: "10.1.0.1:7947"})
 	if err := n.Advertise(recordedServices); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,9 @@ func TestFactsOfAReleaseAndThoseThatItPassedOnAreRead(t *testing.T) {
 			if diff := cmp.Diff(want, n.Observations(recordedServer)); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}
-			if !slices.ContainsFunc(n.Export(), func(i Intent) bool { return i.Kind == Revoke && i.Target == ClientID("alice") && i.On && i.By == "old" }) {
+			if !slices.ContainsFunc(n.Export(), func(i Decision) bool {
+				return i.Kind == Revoke && i.Target == ClientID("alice") && i.On && i.By == "old"
+			}) {
 				t.Errorf("decisions: %+v", n.Export())
 			}
 		})

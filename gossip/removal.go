@@ -15,16 +15,16 @@ import (
 // HostID identifies a node as the target of a [Remove] decision.
 func HostID(name string) string { return nameID("host", name) }
 
-// Removal returns the decision that removes a node, for [Mesh.Intend]. address is the node's
+// Removal returns the decision that removes a node, for [Mesh.Decide]. address is the node's
 // gossip address, and services are the URLs of its listeners. URLs that do not fit are left out.
-func Removal(name, address string, services map[string]string) Intent {
+func Removal(name, address string, services map[string]string) Decision {
 	addresses := address
 	for _, url := range slices.Compact(slices.Sorted(maps.Values(services))) {
 		if len(addresses)+1+len(url) <= wire.MaxAddresses {
 			addresses += " " + url
 		}
 	}
-	return Intent{Kind: Remove, Target: HostID(name), Name: name, Addresses: addresses, On: true}
+	return Decision{Kind: Remove, Target: HostID(name), Name: name, Addresses: addresses, On: true}
 }
 
 // removed reports whether an operator has removed a node.

@@ -42,7 +42,7 @@ func wantAdvertised(t *testing.T, size int, sets ...map[string]string) *node {
 	first, last := nodes[0], nodes[size-1]
 	for i, services := range sets {
 		relay := fmt.Sprintf("10.0.0.1:%d", i+1)
-		first.Describe(Particulars{RelayAddress: relay})
+		first.Describe(NodeInfo{RelayAddress: relay})
 		if err := first.Advertise(services); err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +60,7 @@ func TestInvalidAddressesAreNeitherSentNorAccepted(t *testing.T) {
 		a, b := nodes[0], nodes[1]
 		bad := []string{"http://h", "https://u:p@h", "https://h?q", "https://h\x1b[2J", "https://", "https://ħ", "https://" + strings.Repeat("h", wire.MaxURL)}
 		facts := []*wire.Fact{
-			{Kind: wire.Fact_PARTICULARS, Seq: 1 << 40, Body: wire.Body(&wire.Particulars{Version: "forged", RelayAddress: "h\n:1"})},
+			{Kind: wire.Fact_NODE_INFO, Seq: 1 << 40, Body: wire.Body(&wire.NodeInfo{Version: "forged", RelayAddress: "h\n:1"})},
 			{Kind: wire.Fact_OBSERVATION, Seq: 1, Upstream: []byte("upstream"), Body: wire.Body(&wire.Observation{State: wire.Observation_DOWN, Via: "<b>", ViaState: wire.Observation_READY})},
 		}
 		for i, url := range bad {
@@ -86,15 +86,15 @@ func TestInvalidAddressesAreNeitherSentNorAccepted(t *testing.T) {
 }
 
 // Every node refuses a whole message if one body in it is too long.
-func TestTheLongestParticularsAreAccepted(t *testing.T) {
+func TestTheLongestNodeInfoIsAccepted(t *testing.T) {
 	long := strings.Repeat("x", 1000)
-	own := publisher{keyIDs: slices.Repeat([]string{"01234567"}, wire.MaxKeys), leaving: true, particulars: Particulars{
+	own := publisher{keyIDs: slices.Repeat([]string{"01234567"}, wire.MaxKeys), leaving: true, nodeInfo: NodeInfo{
 		Version: long, ConfigHash: long, AdminAddress: long, RelayAddress: long[:wire.MaxRelayAddress-2] + ":1",
 		Started: time.UnixMilli(math.MaxInt64), Load: Load{math.MaxUint64, math.MaxUint64},
 	}}
-	f := &wire.Fact{Kind: wire.Fact_PARTICULARS, Seq: 1, Body: own.self()}
+	f := &wire.Fact{Kind: wire.Fact_NODE_INFO, Seq: 1, Body: own.self()}
 	_, err := wire.Decode(wire.Encode(&wire.Message{Records: []*wire.Record{{Node: "a", Epoch: 1, Facts: []*wire.Fact{f}}}}))
-	if p, _ := f.Particulars(); err != nil || len(p.GetRelayAddress()) != wire.MaxRelayAddress {
+	if p, _ := f.NodeInfo(); err != nil || len(p.GetRelayAddress()) != wire.MaxRelayAddress {
 		t.Errorf("%d bytes with the relay at %q: %v", len(f.GetBody()), p.GetRelayAddress(), err)
 	}
 }

@@ -87,7 +87,7 @@ func (m *Mesh) Snapshot() Snapshot {
 // totals are the values of the gauges.
 type totals struct {
 	alive, failed, blocked, drifted, skewed, isolated int // numbers of peers, except for isolated, which counts upstreams
-	facts, intents, queued                            int
+	facts, decisions, queued                          int
 	running, health                                   int
 }
 
@@ -99,7 +99,7 @@ func (m *Mesh) totals() totals {
 	}
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
-	t.facts, t.intents = m.known.replica.Len()
+	t.facts, t.decisions = m.known.replica.Len()
 	own := m.configurationOf(m.name)
 	for name, p := range m.known.peerTable.peers {
 		if m.known.removed(name) {
@@ -115,7 +115,7 @@ func (m *Mesh) totals() totals {
 				t.blocked++
 			}
 			info, ok := m.known.nodeInfo(name)
-			hashDiffers := ok && info.GetConfigHash() != m.known.own.particulars.ConfigHash
+			hashDiffers := ok && info.GetConfigHash() != m.known.own.nodeInfo.ConfigHash
 			if hashDiffers || len(own.Differing(m.configurationOf(name))) > 0 {
 				t.drifted++
 			}

@@ -39,12 +39,12 @@ func (s *meshState) living() []peer {
 }
 
 // nodeInfo returns what a node publishes about itself.
-func (s *meshState) nodeInfo(node string) (*wire.Particulars, bool) {
-	f := s.replica.Fact(node, replica.Subject{Kind: wire.Fact_PARTICULARS})
+func (s *meshState) nodeInfo(node string) (*wire.NodeInfo, bool) {
+	f := s.replica.Fact(node, replica.Subject{Kind: wire.Fact_NODE_INFO})
 	if f == nil {
 		return nil, false
 	}
-	p, err := f.Particulars()
+	p, err := f.NodeInfo()
 	return p, err == nil
 }
 
@@ -64,7 +64,7 @@ func (s *meshState) peer(name string, now time.Time) (Peer, bool) {
 		out.ClockOffset = 0
 	}
 	if facts, ok := s.nodeInfo(name); ok {
-		out.Particulars = particularsOf(facts)
+		out.NodeInfo = nodeInfoOf(facts)
 		out.Leaving = facts.GetLeaving()
 		out.KeyIDs = append(out.KeyIDs, facts.GetKeyIds()...)
 	}

@@ -40,10 +40,10 @@ func TestBlockedUDPIsReported(t *testing.T) {
 				t.Errorf("the peer ignored %v things", got)
 			}
 			// A decision arrives nevertheless, at once.
-			if _, err := a.Intend(Intent{Kind: Drain, Target: upstreamA, On: true}); err != nil {
+			if _, err := a.Decide(Decision{Kind: Drain, Target: upstreamA, On: true}); err != nil {
 				t.Fatal(err)
 			}
-			within(t, time.Second, "the decision", func() bool { return len(b.gotIntents()) == 1 })
+			within(t, time.Second, "the decision", func() bool { return len(b.gotDecisions()) == 1 })
 
 			lan.cut("", nodes[:1], nodes[1:2])
 			within(t, 10*time.Second, "the end of it", func() bool { return a.peer(b.name).UDP == UDPOK })

@@ -36,7 +36,7 @@ var kindDiagnoses = [resultKinds]cause.Cause{
 	Protocol:       cause.Protocol,
 	Local:          cause.LocalFailure,
 	WrongCluster:   cause.OtherCluster,
-	Unproved:       cause.Unverified,
+	Unverified:     cause.Unverified,
 }
 
 // diagnoseError returns the diagnosis of a sample that has failed with an error.

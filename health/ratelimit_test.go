@@ -105,7 +105,7 @@ func TestAServerBehindASlowTunnelBecomesAndStaysReady(t *testing.T) {
 		b.take()
 		b.until(2 * time.Minute)
 		b.expect()
-		if e := b.group.Evidence("a"); e.Setup != 7*time.Second {
+		if e := b.group.HealthData("a"); e.Setup != 7*time.Second {
 			t.Errorf("a connection is said to take %v", e.Setup)
 		}
 	})

@@ -48,9 +48,9 @@ const (
 	// WrongCluster: the server belongs to another cluster. Only a [Prober] that
 	// compares identities returns it; [HTTPProber] does not.
 	WrongCluster
-	// Unproved: the server is ready, but its cluster identity is unverified. It counts as a failure.
+	// Unverified: the server is ready, but its cluster identity is unverified. It counts as a failure.
 	// Only a [Prober] that compares identities returns it.
-	Unproved
+	Unverified
 
 	resultKinds
 )

@@ -66,7 +66,7 @@ func (m *stateMachine) keepAsLastResort(kind ResultKind, started, now time.Time,
 // does a failed DNS lookup or cluster identity check.
 func (m *stateMachine) connectionsHung() bool {
 	switch {
-	case m.state != Down, m.cause == Unprobed, m.cause == Refused, m.cause == Unresolved, m.cause == Unproved:
+	case m.state != Down, m.cause == Unprobed, m.cause == Refused, m.cause == Unresolved, m.cause == Unverified:
 		return false
 	case m.cause == NotReady:
 		return m.successes == 0
@@ -96,10 +96,10 @@ func (g *Group) Contact(id string) (probing, passed time.Time) {
 	return probing, passed
 }
 
-// Evidence returns the health data from which package silence computes a target's timeouts. It never
+// HealthData returns the health data from which package silence computes a target's timeouts. It never
 // blocks.
-func (g *Group) Evidence(id string) silence.Evidence {
-	var e silence.Evidence
+func (g *Group) HealthData(id string) silence.HealthData {
+	var e silence.HealthData
 	targets := g.targetSet.Load()
 	self := targets.byID[id]
 	if self != nil {
@@ -137,9 +137,9 @@ func (w *worker) recordActivity(r Result, now time.Time) {
 	}
 }
 
-// responsiveness returns the part of [Group.Evidence] that depends only on this target's probes.
-func (w *worker) responsiveness() silence.Evidence {
-	e := silence.Evidence{
+// responsiveness returns the part of [Group.HealthData] that depends only on this target's probes.
+func (w *worker) responsiveness() silence.HealthData {
+	e := silence.HealthData{
 		AnsweringSince: w.responsiveSince, LastProbe: w.status.LastProbe,
 		Down: w.machine.state == Down, Setup: w.connectTime,
 	}

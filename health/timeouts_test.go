@@ -57,21 +57,21 @@ func TestADownServerIsReplacedOnlyByOneThatResponds(t *testing.T) {
 	}
 }
 
-func TestEvidenceTracksServerActivity(t *testing.T) {
+func TestHealthDataTracksServerActivity(t *testing.T) {
 	bubble(t, Config{}, targets("a b"), func(b *harness) {
 		at := func(d time.Duration) time.Time { return b.start.Add(d) }
 		b.until(time.Second)
-		if e := b.group.Evidence("a"); !e.SilentSince.IsZero() || !e.AnsweringSince.Equal(at(0)) || !e.Alternative {
+		if e := b.group.HealthData("a"); !e.SilentSince.IsZero() || !e.AnsweringSince.Equal(at(0)) || !e.Alternative {
 			t.Errorf("while both answer: %+v", e)
 		}
 		b.prober.set("a", frozen)
 		b.prober.set("b", frozen)
 		b.until(20 * time.Second)
-		if e := b.group.Evidence("a"); !e.SilentSince.Equal(at(0)) || !e.AnsweringSince.IsZero() || e.Alternative {
+		if e := b.group.HealthData("a"); !e.SilentSince.Equal(at(0)) || !e.AnsweringSince.IsZero() || e.Alternative {
 			t.Errorf("while both are frozen: %+v", e)
 		}
 		b.group.ObservePass("a", time.Now().UnixNano())
-		if e := b.group.Evidence("a"); !e.SilentSince.Equal(at(20 * time.Second)) {
+		if e := b.group.HealthData("a"); !e.SilentSince.Equal(at(20 * time.Second)) {
 			t.Errorf("after an answer to a request: %+v", e)
 		}
 		b.prober.set("b", func(ctx context.Context, path string) Result {
@@ -80,7 +80,7 @@ func TestEvidenceTracksServerActivity(t *testing.T) {
 			return r
 		})
 		b.until(time.Minute)
-		if e := b.group.Evidence("b"); time.Since(e.SilentSince) > 3*time.Second {
+		if e := b.group.HealthData("b"); time.Since(e.SilentSince) > 3*time.Second {
 			t.Errorf("while a slow server completes handshakes: %+v", e)
 		}
 	})

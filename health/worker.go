@@ -55,11 +55,11 @@ type worker struct {
 	showedReadiness struct{ authenticated, anonymous bool }
 	forbiddenSince  time.Time // when those 403s began; zero if there are none
 
-	connectTime     time.Duration // see [silence.Evidence.Setup]
+	connectTime     time.Duration // see [silence.HealthData.Setup]
 	overdueSince    time.Time     // when the probe in flight reached half of its timeout; otherwise zero
 	lastActivity    time.Time     // when a probe last ended without a timeout, or after a TLS handshake
 	unansweredSince time.Time     // start of the current series of probes that timed out or found no route
-	responsiveSince time.Time     // see [silence.Evidence.AnsweringSince]
+	responsiveSince time.Time     // see [silence.HealthData.AnsweringSince]
 	recoveredAt     time.Time     // when the first probe after the latest timeout ended
 	// requestTimeouts spans the latest series of request timeouts reported by the data path. A gap
 	// longer than passWindow starts a new series.

@@ -12,7 +12,7 @@ type workerSnapshot struct {
 	status         Status
 	lastResponse   probeResponse
 	lastResort     bool // see [stateMachine.lastResort]
-	responsiveness silence.Evidence
+	responsiveness silence.HealthData
 
 	// Inputs of the outlier detector. All but overdue and etcd are described at [stateMachine].
 	overdue                   overdue

@@ -41,7 +41,7 @@ const (
 	ObserveTimeout      = forward.ObserveTimeout
 	ObserveShuttingDown = forward.ObserveShuttingDown
 	ObserveCertificate  = forward.ObserveCertificate
-	ObserveDoubt        = forward.ObserveDoubt
+	ObserveSuspect      = forward.ObserveSuspect
 )
 
 // The values of [Refused].

@@ -16,7 +16,7 @@ func TestAnIdentityHasItsCertificatesAndTheirName(t *testing.T) {
 		t.Errorf("without a certificate: %v", got)
 	}
 	i.credentials[1] = &certificate{leaf: chain[0], issuer: chain[1], chains: [][]*x509.Certificate{chain}}
-	if name := NameOfCertificate(chain[0], chain[1]); !slices.Equal(i.Certificates(), chain) || !slices.Contains(i.Evidence(), name) {
-		t.Errorf("%d certificates, and %s is not among %q", len(i.Certificates()), name, i.Evidence())
+	if name := NameOfCertificate(chain[0], chain[1]); !slices.Equal(i.Certificates(), chain) || !slices.Contains(i.CredentialNames(), name) {
+		t.Errorf("%d certificates, and %s is not among %q", len(i.Certificates()), name, i.CredentialNames())
 	}
 }

@@ -33,8 +33,8 @@ func shortHash(data []byte, length int) string {
 	return hex.EncodeToString(sum[:length])
 }
 
-// IsEvidence reports whether a name refers to a client credential, and not to a client or person.
-func IsEvidence(name string) bool { return revocable.Name(name).IsCredential() }
+// IsCredentialName reports whether a name refers to a client credential, and not to a client or person.
+func IsCredentialName(name string) bool { return revocable.Name(name).IsCredential() }
 
 // CleanName converts a name to the form that revocations use. The name may have been copied from
 // the audit log, or from openssl's output for a certificate.
@@ -50,8 +50,8 @@ func CleanName(name string) string {
 	return name
 }
 
-// CheckEvidence returns an error unless name is a well-formed name of a client credential.
-func CheckEvidence(name string) error {
+// CheckCredentialName returns an error unless name is a well-formed name of a client credential.
+func CheckCredentialName(name string) error {
 	kind, id, _ := revocable.Name(name).Credential()
 	switch syntax := credentialForms[kind]; {
 	case syntax.form == nil:
@@ -64,10 +64,10 @@ func CheckEvidence(name string) error {
 	return nil
 }
 
-// Evidence returns the names of the identity's credentials. A minted token has the name of the uid that
+// CredentialNames returns the names of the identity's credentials. A minted token has the name of the uid that
 // it was minted for. A certificate has two names: one with its CA, and one without. For an ID token,
 // see [NamesOfSubject].
-func (i *Identity) Evidence() (names []string) {
+func (i *Identity) CredentialNames() (names []string) {
 	for _, e := range i.credentials {
 		if e == nil {
 			break

@@ -1,7 +1,6 @@
 // Package identify authenticates clients. A request and its connection present client credentials: the
 // peer's uid, a bearer token, a client certificate or an OpenID Connect token. The package maps them to
-// exactly one configured client, or refuses the request. In exported names, Evidence means a client
-// credential.
+// exactly one configured client, or refuses the request.
 //
 // # Authenticating a request
 //
@@ -24,6 +23,6 @@
 //
 // # Revocations and approvals
 //
-// [Identity.Evidence] returns the names by which client credentials are revoked, and [RevokedPeople] matches
+// [Identity.CredentialNames] returns the names by which client credentials are revoked, and [RevokedPeople] matches
 // revoked people. [Directory.Operator] describes the Unix user who runs a command, such as an approval.
 package identify

@@ -111,7 +111,7 @@ func withGroups() *Users {
 	return u
 }
 
-func TestGroupsAddUpWithAnyEvidence(t *testing.T) {
+func TestGroupsAddUpWithAnyCredential(t *testing.T) {
 	s := newIssuerServer(t, newClock())
 	d := newDirectory(t, teams(s), Options{OIDC: s.newIssuers(t), Now: s.clock.now, Users: withGroups(), Minter: NewMinter(s.clock.now)})
 	minted, _ := d.minter.Mint("data/ann", 2001, time.Hour)

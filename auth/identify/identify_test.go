@@ -28,7 +28,7 @@ func verified(chain ...*x509.Certificate) *tls.ConnectionState {
 	return &tls.ConnectionState{PeerCertificates: chain[:1], VerifiedChains: [][]*x509.Certificate{chain}}
 }
 
-func TestExactlyOneClientResultsFromAllEvidence(t *testing.T) {
+func TestExactlyOneClientResultsFromAllCredentials(t *testing.T) {
 	c := newClock()
 	minter := NewMinter(c.now)
 	d := newDirectory(t, team(c.now().Add(time.Hour)), Options{Minter: minter, Now: c.now})
@@ -128,8 +128,8 @@ func TestExactlyOneClientResultsFromAllEvidence(t *testing.T) {
 			if i.Client != c.client || i.Method() != c.method || i.ID() != c.id {
 				t.Errorf("client %q by %q (%q), want %q by %q (%q)", i.Client, i.Method(), i.ID(), c.client, c.method, c.id)
 			}
-			for _, name := range i.Evidence() {
-				if err := CheckEvidence(name); err != nil || !IsEvidence(name) || CleanName(name) != name {
+			for _, name := range i.CredentialNames() {
+				if err := CheckCredentialName(name); err != nil || !IsCredentialName(name) || CleanName(name) != name {
 					t.Errorf("the evidence cannot be named as %s: %v", name, err)
 				}
 			}
@@ -202,7 +202,7 @@ func TestSubprotocolPrefixInAnyCaseIsAToken(t *testing.T) {
 	}
 }
 
-func TestEvidenceExpires(t *testing.T) {
+func TestCredentialsExpire(t *testing.T) {
 	c := newClock()
 	begin := c.now()
 	minter := NewMinter(c.now)

@@ -16,8 +16,8 @@ func TestSubjectsThatDifferInTheLastByteHaveTheirOwnIDs(t *testing.T) {
 		"a...":  {issuer + "a..."},
 	} {
 		i := Identity{credentials: [maxCredentials]credential{&idToken{issuer: &Issuer{url: "https://corp.test"}, subject: subject}}}
-		if i.ID() != want[0] || !slices.Equal(i.Evidence(), want) || !slices.Equal(NamesOfSubject("https://corp.test", subject), want) {
-			t.Errorf("%s has the ID %s and is revoked as %q, want %q", subject, i.ID(), i.Evidence(), want)
+		if i.ID() != want[0] || !slices.Equal(i.CredentialNames(), want) || !slices.Equal(NamesOfSubject("https://corp.test", subject), want) {
+			t.Errorf("%s has the ID %s and is revoked as %q, want %q", subject, i.ID(), i.CredentialNames(), want)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func TestOtherTokensOfTheIssuerAreRefused(t *testing.T) {
 	}
 }
 
-func TestIDTokenIsEvidence(t *testing.T) {
+func TestAnIDTokenIsACredential(t *testing.T) {
 	s := newIssuerServer(t, newClock())
 	d := s.directory(t, s.newIssuers(t))
 	token := s.token(t, func(c map[string]any) { c["sub"] = "a\n\"é+%" + strings.Repeat("x", 1000) })
@@ -114,7 +114,7 @@ func TestIDTokenIsEvidence(t *testing.T) {
 	if got := i.ID(); !strings.HasPrefix(got, want) || len(got) > 600 || !strings.Contains(got, "...~") || i.Method() != "uid+oidc" {
 		t.Errorf("evidence %q of %q, want %q…", got, i.Method(), want)
 	}
-	if err := CheckEvidence(i.Evidence()[1]); err != nil {
+	if err := CheckCredentialName(i.CredentialNames()[1]); err != nil {
 		t.Errorf("it cannot be revoked: %v", err)
 	}
 	other, err := d.Identify(t.Context(), request(t, bearer(s.token(t, func(c map[string]any) { c["sub"] = "a\n\"é+%" + strings.Repeat("x", 1001) }))), local(1001), everything())

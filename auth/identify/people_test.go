@@ -244,8 +244,8 @@ func TestARenamedPersonIsAnother(t *testing.T) {
 		return i
 	}
 	before, after := identify("ann@example.org"), identify("ann.b@example.org")
-	if before.Name() != "sre/corp:ann@example.org" || after.Name() != "sre/corp:ann.b@example.org" || !slices.Equal(before.Evidence(), after.Evidence()) {
-		t.Errorf("%s is %s now, by %q and %q", before.Name(), after.Name(), before.Evidence(), after.Evidence())
+	if before.Name() != "sre/corp:ann@example.org" || after.Name() != "sre/corp:ann.b@example.org" || !slices.Equal(before.CredentialNames(), after.CredentialNames()) {
+		t.Errorf("%s is %s now, by %q and %q", before.Name(), after.Name(), before.CredentialNames(), after.CredentialNames())
 	}
 
 	process, err := d.Identify(t.Context(), request(t), local(2001), everything())

@@ -91,7 +91,7 @@ func (d *Directory) Scrub(text string) string {
 }
 
 // CheckPresentable returns an error if the credential with the given name cannot identify any client.
-// name must have passed [CheckEvidence]. A certificate's full name, with its CA, always passes: the
+// name must have passed [CheckCredentialName]. A certificate's full name, with its CA, always passes: the
 // certificate outlives its client, and would identify the next one that has its common name.
 func (d *Directory) CheckPresentable(name string) error {
 	switch kind, id, _ := revocable.Name(name).Credential(); kind {

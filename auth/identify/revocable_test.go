@@ -37,7 +37,7 @@ func TestNamesOfTokens(t *testing.T) {
 	}
 }
 
-func TestEvidenceThatNobodyCanPresent(t *testing.T) {
+func TestCredentialsThatNobodyCanPresent(t *testing.T) {
 	s := newIssuerServer(t, newClock())
 	single, many, none := newDirectory(t, team(time.Time{}), Options{LookupUser: users}), corp(t, s, nil), newDirectory(t, nil, Options{})
 	for _, c := range []struct {

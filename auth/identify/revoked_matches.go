@@ -36,7 +36,7 @@ func (r *RevokedPeople) Refusing(ctx context.Context, name string, record revoca
 		}
 		names = slices.Concat(names, i.Names(r.d), r.Of(i))
 		if c.method() != Certificate {
-			names = append(names, slices.DeleteFunc(i.Evidence(), r.SparesNumber)...)
+			names = append(names, slices.DeleteFunc(i.CredentialNames(), r.SparesNumber)...)
 		}
 	}
 	slices.Sort(names)
@@ -107,7 +107,7 @@ func (d *Directory) credentialsOfEntry(ctx context.Context, e revocable.Entry) [
 	return nil
 }
 
-// credentialsNamed is the inverse of [Identity.Evidence], except for certificates.
+// credentialsNamed is the inverse of [Identity.CredentialNames], except for certificates.
 func (d *Directory) credentialsNamed(name string) (all []credential) {
 	if uid, is := revocable.Name(name).UID(); is {
 		return []credential{&uidEntry{uid: uid}}

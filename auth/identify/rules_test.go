@@ -159,7 +159,7 @@ func TestRefusalsNameTheCauseAndARemedy(t *testing.T) {
 			if (err == nil) != helps {
 				t.Fatalf("with %+v: %v, want it accepted: %t", *c.remedy, err, helps)
 			}
-			if helps && (i.Name() != "team/alice@example.org" || CheckEvidence(i.ID()) != nil) {
+			if helps && (i.Name() != "team/alice@example.org" || CheckCredentialName(i.ID()) != nil) {
 				t.Errorf("it is %v, want alice, with evidence that can be revoked", i)
 			}
 		})

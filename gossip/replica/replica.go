@@ -15,7 +15,7 @@ import (
 const (
 	MaxNodes = 256
 	// MaxUpstreams is how many upstreams one node may observe. It leaves room for two more facts:
-	// the node's particulars and its beacon.
+	// the node's NodeInfo and its beacon.
 	MaxUpstreams = wire.MaxFacts - 2
 )
 

@@ -25,7 +25,7 @@ const (
 	MaxAddress = 256
 	MaxKeys    = 8
 	MaxURL     = 384
-	// MaxRelayAddress is the room that remains in a body beside the other particulars.
+	// MaxRelayAddress is the room that remains in a body beside the rest of NodeInfo.
 	MaxRelayAddress = 128
 	// MaxApprovedBy is for the names of five operators.
 	MaxApprovedBy = 160
@@ -63,7 +63,7 @@ var maxElements = map[protoreflect.FullName]int{
 	"kuberelay.gossip.Configuration.sections": MaxSections,
 	"kuberelay.gossip.Report.usages":          MaxUsages,
 	"kuberelay.gossip.Record.facts":           MaxFacts,
-	"kuberelay.gossip.Particulars.key_ids":    MaxKeys,
+	"kuberelay.gossip.NodeInfo.key_ids":       MaxKeys,
 	"kuberelay.gossip.Verdict.covers":         maxCovers,
 }
 

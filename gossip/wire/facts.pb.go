@@ -33,12 +33,12 @@ const (
 	Fact_KIND_UNSPECIFIED Fact_Kind = 0
 	// OBSERVATION has the body Observation, or none once the upstream is gone.
 	Fact_OBSERVATION Fact_Kind = 1
-	// PARTICULARS has the body Particulars.
-	Fact_PARTICULARS Fact_Kind = 2
+	// NODE_INFO has the body NodeInfo.
+	Fact_NODE_INFO Fact_Kind = 2
 	// BEACON has no body: it measures how long news takes.
 	Fact_BEACON Fact_Kind = 3
 	// SERVICE has the body Service, or none once the listener is not advertised. Services
-	// are not among the particulars, because every node refuses a body of over 640 bytes.
+	// are not in NodeInfo, because every node refuses a body of over 640 bytes.
 	Fact_SERVICE Fact_Kind = 4
 	// CONFIGURATION has the body Configuration.
 	Fact_CONFIGURATION Fact_Kind = 5
@@ -51,7 +51,7 @@ var (
 	Fact_Kind_name = map[int32]string{
 		0: "KIND_UNSPECIFIED",
 		1: "OBSERVATION",
-		2: "PARTICULARS",
+		2: "NODE_INFO",
 		3: "BEACON",
 		4: "SERVICE",
 		5: "CONFIGURATION",
@@ -60,7 +60,7 @@ var (
 	Fact_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"OBSERVATION":      1,
-		"PARTICULARS":      2,
+		"NODE_INFO":        2,
 		"BEACON":           3,
 		"SERVICE":          4,
 		"CONFIGURATION":    5,
@@ -770,8 +770,8 @@ func (x *Section) GetHash() []byte {
 	return nil
 }
 
-// Particulars are what a node says about itself.
-type Particulars struct {
+// NodeInfo is what a node says about itself.
+type NodeInfo struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Version      string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	ConfigHash   string                 `protobuf:"bytes,2,opt,name=config_hash,json=configHash,proto3" json:"config_hash,omitempty"`
@@ -793,20 +793,20 @@ type Particulars struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Particulars) Reset() {
-	*x = Particulars{}
+func (x *NodeInfo) Reset() {
+	*x = NodeInfo{}
 	mi := &file_gossip_wire_facts_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Particulars) String() string {
+func (x *NodeInfo) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Particulars) ProtoMessage() {}
+func (*NodeInfo) ProtoMessage() {}
 
-func (x *Particulars) ProtoReflect() protoreflect.Message {
+func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 	mi := &file_gossip_wire_facts_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -818,82 +818,82 @@ func (x *Particulars) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Particulars.ProtoReflect.Descriptor instead.
-func (*Particulars) Descriptor() ([]byte, []int) {
+// Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
+func (*NodeInfo) Descriptor() ([]byte, []int) {
 	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *Particulars) GetVersion() string {
+func (x *NodeInfo) GetVersion() string {
 	if x != nil {
 		return x.Version
 	}
 	return ""
 }
 
-func (x *Particulars) GetConfigHash() string {
+func (x *NodeInfo) GetConfigHash() string {
 	if x != nil {
 		return x.ConfigHash
 	}
 	return ""
 }
 
-func (x *Particulars) GetAdminAddress() string {
+func (x *NodeInfo) GetAdminAddress() string {
 	if x != nil {
 		return x.AdminAddress
 	}
 	return ""
 }
 
-func (x *Particulars) GetStartedMs() uint64 {
+func (x *NodeInfo) GetStartedMs() uint64 {
 	if x != nil {
 		return x.StartedMs
 	}
 	return 0
 }
 
-func (x *Particulars) GetInFlight() uint64 {
+func (x *NodeInfo) GetInFlight() uint64 {
 	if x != nil {
 		return x.InFlight
 	}
 	return 0
 }
 
-func (x *Particulars) GetStreams() uint64 {
+func (x *NodeInfo) GetStreams() uint64 {
 	if x != nil {
 		return x.Streams
 	}
 	return 0
 }
 
-func (x *Particulars) GetKeyIds() []string {
+func (x *NodeInfo) GetKeyIds() []string {
 	if x != nil {
 		return x.KeyIds
 	}
 	return nil
 }
 
-func (x *Particulars) GetLeaving() bool {
+func (x *NodeInfo) GetLeaving() bool {
 	if x != nil {
 		return x.Leaving
 	}
 	return false
 }
 
-func (x *Particulars) GetRelayAddress() string {
+func (x *NodeInfo) GetRelayAddress() string {
 	if x != nil {
 		return x.RelayAddress
 	}
 	return ""
 }
 
-func (x *Particulars) GetDrained() bool {
+func (x *NodeInfo) GetDrained() bool {
 	if x != nil {
 		return x.Drained
 	}
 	return false
 }
 
-func (x *Particulars) GetStateLost() bool {
+func (x *NodeInfo) GetStateLost() bool {
 	if x != nil {
 		return x.StateLost
 	}
@@ -1490,16 +1490,16 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\x06Record\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12,\n" +
-	"\x05facts\x18\x03 \x03(\v2\x16.kuberelay.gossip.FactR\x05facts\"\xf4\x01\n" +
+	"\x05facts\x18\x03 \x03(\v2\x16.kuberelay.gossip.FactR\x05facts\"\xf2\x01\n" +
 	"\x04Fact\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.kuberelay.gossip.Fact.KindR\x04kind\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\bupstream\x18\x03 \x01(\fR\bupstream\x12\x12\n" +
-	"\x04body\x18\x04 \x01(\fR\x04body\"y\n" +
+	"\x04body\x18\x04 \x01(\fR\x04body\"w\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
-	"\vOBSERVATION\x10\x01\x12\x0f\n" +
-	"\vPARTICULARS\x10\x02\x12\n" +
+	"\vOBSERVATION\x10\x01\x12\r\n" +
+	"\tNODE_INFO\x10\x02\x12\n" +
 	"\n" +
 	"\x06BEACON\x10\x03\x12\v\n" +
 	"\aSERVICE\x10\x04\x12\x11\n" +
@@ -1536,8 +1536,8 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\bsections\x18\x02 \x03(\v2\x19.kuberelay.gossip.SectionR\bsections\"1\n" +
 	"\aSection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xda\x02\n" +
-	"\vParticulars\x12\x18\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xd7\x02\n" +
+	"\bNodeInfo\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1f\n" +
 	"\vconfig_hash\x18\x02 \x01(\tR\n" +
 	"configHash\x12#\n" +
@@ -1637,7 +1637,7 @@ var file_gossip_wire_facts_proto_goTypes = []any{
 	(*Readiness)(nil),        // 9: kuberelay.gossip.Readiness
 	(*Configuration)(nil),    // 10: kuberelay.gossip.Configuration
 	(*Section)(nil),          // 11: kuberelay.gossip.Section
-	(*Particulars)(nil),      // 12: kuberelay.gossip.Particulars
+	(*NodeInfo)(nil),         // 12: kuberelay.gossip.NodeInfo
 	(*Decision)(nil),         // 13: kuberelay.gossip.Decision
 	(*Verdict)(nil),          // 14: kuberelay.gossip.Verdict
 	(*Receipt)(nil),          // 15: kuberelay.gossip.Receipt

@@ -31,7 +31,7 @@ func sample() *Message {
 	return &Message{
 		Records: []*Record{
 			{Node: "a", Epoch: 1, Facts: []*Fact{factOf(&Observation{State: Observation_DOWN, Reason: "refused"}), {Kind: Fact_BEACON, Seq: 2}}},
-			{Node: "b", Epoch: 9, Facts: []*Fact{{Kind: Fact_PARTICULARS, Seq: 1, Body: Body(&Particulars{KeyIds: []string{"01234567"}})}}},
+			{Node: "b", Epoch: 9, Facts: []*Fact{{Kind: Fact_NODE_INFO, Seq: 1, Body: Body(&NodeInfo{KeyIds: []string{"01234567"}})}}},
 		},
 		Decisions: []*Decision{{Kind: Decision_REVOKE, Target: []byte(target), Counter: 3, By: "a", Body: Body(&Verdict{On: true, Reason: "why"})}},
 	}
@@ -54,7 +54,7 @@ func TestLongestFactsAndDecisionsFitIntoAPacket(t *testing.T) {
 		keys[i] = "01234567"
 	}
 	for what, m := range map[string]*Message{
-		"particulars": record(name, MaxSequence-1, &Fact{Kind: Fact_PARTICULARS, Seq: MaxSequence - 1, Body: Body(&Particulars{
+		"node info": record(name, MaxSequence-1, &Fact{Kind: Fact_NODE_INFO, Seq: MaxSequence - 1, Body: Body(&NodeInfo{
 			Version: longText(MaxVersion), ConfigHash: longText(MaxHash), AdminAddress: longText(MaxAddress), StartedMs: farMs,
 			InFlight: 1<<64 - 1, Streams: 1<<64 - 1, KeyIds: keys, Leaving: true,
 		})}),
@@ -156,7 +156,7 @@ func TestDecodeRefusesWhatIsNotAMessage(t *testing.T) {
 		"a reason that is not UTF-8":      {fact(func(_ *Record, f *Fact) { f.Body = appendText(nil, 4, "\xff") }), ErrMalformed},
 		"a reason that is a number":       {fact(func(_ *Record, f *Fact) { f.Body = appendNumber(nil, 4, 4) }), ErrMalformed},
 		"a state that is text":            {fact(func(_ *Record, f *Fact) { f.Body = appendText(nil, 1, "DOWN") }), ErrMalformed},
-		"particulars of an upstream":      {fact(func(_ *Record, f *Fact) { f.Kind = Fact_PARTICULARS }), ErrMalformed},
+		"node info of an upstream":        {fact(func(_ *Record, f *Fact) { f.Kind = Fact_NODE_INFO }), ErrMalformed},
 		"too many keys":                   {fact(func(_ *Record, f *Fact) { *f = *withKeys(MaxKeys + 1) }), ErrMalformed},
 		"too many facts of a node":        {fact(func(r *Record, f *Fact) { r.Facts = repeated(f, MaxFacts+1) }), ErrOversize},
 		"too many records":                {Encode(&Message{Records: repeated(sample().GetRecords()[0], MaxRecords+1)}), ErrOversize},
@@ -178,7 +178,7 @@ func TestDecodeRefusesWhatIsNotAMessage(t *testing.T) {
 }
 
 func withKeys(n int) *Fact {
-	return &Fact{Kind: Fact_PARTICULARS, Seq: 1, Body: Body(&Particulars{KeyIds: repeated("k", n)})}
+	return &Fact{Kind: Fact_NODE_INFO, Seq: 1, Body: Body(&NodeInfo{KeyIds: repeated("k", n)})}
 }
 
 func repeated[T any](value T, n int) []T {

@@ -44,9 +44,9 @@ func TestBytesOfTheFirstEncoderAreReadAndWritten(t *testing.T) {
 		case "Observation":
 			want = &Observation{}
 			got, err = (&Fact{Body: line.Raw}).Observation()
-		case "Particulars":
-			want = &Particulars{}
-			got, err = (&Fact{Body: line.Raw}).Particulars()
+		case "NodeInfo":
+			want = &NodeInfo{}
+			got, err = (&Fact{Body: line.Raw}).NodeInfo()
 		case "Verdict":
 			want = &Verdict{}
 			got, err = (&Decision{Body: line.Raw}).Verdict()

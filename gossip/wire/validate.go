@@ -68,8 +68,8 @@ func (x *Fact) valid() bool {
 	case Fact_OBSERVATION:
 		_, err := x.Observation()
 		return err == nil && len(x.GetUpstream()) == IDBytes
-	case Fact_PARTICULARS:
-		_, err := x.Particulars()
+	case Fact_NODE_INFO:
+		_, err := x.NodeInfo()
 		return err == nil && len(x.GetUpstream()) == 0
 	case Fact_BEACON:
 		return len(x.GetUpstream()) == 0
@@ -89,9 +89,9 @@ func (x *Fact) Observation() (*Observation, error) {
 	return body(x.GetBody(), &Observation{}, func(o *Observation) bool { return len(o.GetReason()) <= MaxReason })
 }
 
-// Particulars returns the body of particulars.
-func (x *Fact) Particulars() (*Particulars, error) {
-	return body(x.GetBody(), &Particulars{}, func(p *Particulars) bool {
+// NodeInfo returns the body of a fact of kind NODE_INFO.
+func (x *Fact) NodeInfo() (*NodeInfo, error) {
+	return body(x.GetBody(), &NodeInfo{}, func(p *NodeInfo) bool {
 		return len(p.GetVersion()) <= MaxVersion && len(p.GetConfigHash()) <= MaxHash &&
 			len(p.GetAdminAddress()) <= MaxAddress &&
 			!slices.ContainsFunc(p.GetKeyIds(), func(id string) bool { return len(id) > maxKey })

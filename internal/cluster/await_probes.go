@@ -25,8 +25,8 @@ func (c *Cluster) awaitHostAfterIdleMode(ctx context.Context, id string) (waited
 // awaitFirstProbes implements [forward.ProbeHooks.AwaitFirst]. The first probes need new connections and an
 // identity check, so they get firstProbesTime even if the caller has less patience. An unreachable address must not
 // delay the caller for longer.
-func (c *Cluster) awaitFirstProbes(ctx context.Context, patience time.Duration, done func() bool) {
-	wait := max(patience, time.Until(c.started.Load().Add(firstProbesTime)))
+func (c *Cluster) awaitFirstProbes(ctx context.Context, waitLimit time.Duration, done func() bool) {
+	wait := max(waitLimit, time.Until(c.started.Load().Add(firstProbesTime)))
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {

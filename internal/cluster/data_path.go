@@ -97,7 +97,7 @@ func (c *Cluster) observe(id string, o forward.Observation, err error) {
 		}
 	case forward.ObserveReset:
 		c.group.Observe(id, health.Reset)
-	case forward.ObserveDoubt:
+	case forward.ObserveSuspect:
 		c.usage.markUsed()
 		c.group.ProbeNow(id)
 	case forward.ObserveNothing:

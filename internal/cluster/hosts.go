@@ -166,7 +166,7 @@ func (f *hostDiscovery) recordHostList(m *member, r health.Result, usable bool) 
 	}
 	f.mu.Lock()
 	if f.origin == m.upstream.Origin {
-		f.hostList.Heard(m.upstream.ID, trusted)
+		f.hostList.SetReport(m.upstream.ID, trusted)
 	}
 	f.mu.Unlock()
 	if trusted != nil && m.source != admin.SourceFlag {
@@ -185,7 +185,7 @@ func (f *hostDiscovery) forget(id string) {
 	f.upstreams.Forget(id)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.hostList.Heard(id, nil)
+	f.hostList.SetReport(id, nil)
 }
 
 // run adds and removes hosts as they come and go, until ctx ends. A probe cannot do that itself,

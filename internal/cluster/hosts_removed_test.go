@@ -29,7 +29,7 @@ func TestTheRemovalOfAHostEndsTheRequestsAtEachOfItsAddresses(t *testing.T) {
 	testnet.Test(t, func(t *testing.T) {
 		c := withAddresses(t, map[string][]discovery.Address{"localhost:1": {{ID: "127.0.0.1:1"}, {ID: "127.0.0.2:1"}}},
 			func(o *Options) { o.Config.Servers = []string{"https://127.0.0.1:2"} })
-		c.hosts.hostList.Heard("127.0.0.1:2", &hosts.Report{Removed: []string{"https://localhost:1"}})
+		c.hosts.hostList.SetReport("127.0.0.1:2", &hosts.Report{Removed: []string{"https://localhost:1"}})
 		c.tasks.start(t.Context())
 		c.tasks.run(c.hosts.run)
 		c.hosts.wake.Send()
@@ -46,7 +46,7 @@ func TestAHostThatIsRemovedByItsAddressLeavesTheServersName(t *testing.T) {
 	t.Parallel()
 	testnet.Test(t, func(t *testing.T) {
 		c := withAddresses(t, map[string][]discovery.Address{"localhost:1": {{ID: "127.0.0.1:1"}, {ID: "127.0.0.2:1"}}}, func(*Options) {})
-		c.hosts.hostList.Heard("127.0.0.1:1", &hosts.Report{Removed: []string{"https://127.0.0.2:1"}})
+		c.hosts.hostList.SetReport("127.0.0.1:1", &hosts.Report{Removed: []string{"https://127.0.0.2:1"}})
 		c.tasks.start(t.Context())
 		previous := c.members.all()
 		c.hosts.updateList()

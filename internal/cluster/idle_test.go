@@ -54,7 +54,7 @@ func TestAProbeThatLacksACredentialInIdleModeChangesNoState(t *testing.T) {
 		}{
 			"an old token is refused":       {health.Result{Kind: health.Credential, Code: 401}, true},
 			"anonymous probes are refused":  {health.Result{Kind: health.Pass, Code: 401, CredentialErr: lacks}, true},
-			"the UID cannot be read":        {health.Result{Kind: health.Unproved, Code: 200, CredentialErr: lacks}, true},
+			"the UID cannot be read":        {health.Result{Kind: health.Unverified, Code: 200, CredentialErr: lacks}, true},
 			"the server is ready":           {health.Result{Kind: health.Pass, Code: 200, CredentialErr: lacks}, false},
 			"the server is not ready":       {health.Result{Kind: health.NotReady, Code: 500, CredentialErr: lacks}, false},
 			"the server refuses to connect": {health.Result{Kind: health.Refused, CredentialErr: lacks}, false},

@@ -218,8 +218,8 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	m.anonymousTLS = withoutClientCertificate(m.tls)
 	address := cmp.Or(m.address, m.name)
 	verified := c.verifiedDial(m, m.recordTimeouts(dial))
-	evidence := silence.Source(func() silence.Evidence {
-		e := c.group.Evidence(id)
+	healthData := silence.Source(func() silence.HealthData {
+		e := c.group.HealthData(id)
 		e.Resting = c.usage.gate.Closed()
 		e.Woken = c.usage.justWoken()
 		if e.Direct = m.byName(); e.Direct && e.Alternative {
@@ -229,15 +229,15 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	})
 	m.dial = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
 	m.connect = func(ctx context.Context) (net.Conn, error) {
-		return evidence.Dial(ctx, silence.QuickDial, func(ctx context.Context) (net.Conn, error) {
+		return healthData.Dial(ctx, silence.QuickDial, func(ctx context.Context) (net.Conn, error) {
 			return verified(ctx, "tcp", address)
 		})
 	}
 	m.upstream = upstream.New(upstream.Options{
 		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation,
 		TLS: m.tls, Dial: verified,
-		MaxDials: m.maxDials(), Evidence: evidence,
-		Vouch: func(ctx context.Context, remote net.Addr, opened time.Time) error {
+		MaxDials: m.maxDials(), HealthData: healthData,
+		VerifyConn: func(ctx context.Context, remote net.Addr, opened time.Time) error {
 			return c.verifyWrite(ctx, m, remote, opened)
 		},
 	})

@@ -28,8 +28,8 @@ func (c *Cluster) dialPassthrough(ctx context.Context, id string) (net.Conn, *pa
 	conn, err := m.connect(ctx)
 	if errors.As(err, new(httpclient.DeclinedError)) && m.record.LacksOnlyCredential() {
 		// The client verifies the server itself, and has a credential of its own.
-		evidence := silence.Source(func() silence.Evidence { return c.group.Evidence(id) })
-		conn, err = evidence.Dial(ctx, silence.QuickDial, m.dial)
+		healthData := silence.Source(func() silence.HealthData { return c.group.HealthData(id) })
+		conn, err = healthData.Dial(ctx, silence.QuickDial, m.dial)
 	}
 	if err != nil && !errors.Is(err, errAwaitsVerification) &&
 		!errors.Is(ctx.Err(), context.Canceled) && !passthrough.Looped(ctx) {

@@ -74,7 +74,7 @@ func (f probeFacts) causedByIdle(r health.Result) bool {
 	switch r.Kind {
 	case health.Credential:
 		return true
-	case health.Unproved:
+	case health.Unverified:
 		return r.CredentialErr != nil
 	case health.Pass: // a server that refuses anonymous requests passes, whatever its health
 		return r.CredentialErr != nil && (r.Code != http.StatusOK || f.state == health.Misconfigured)
@@ -187,7 +187,7 @@ func (f identityFacts) apply(r health.Result, omitted verify.CredentialResult) h
 	case !f.personal && f.lacksOnlyCredential:
 		return failure(r, health.Credential, why, f.err) // it stays in the pool for passthrough listeners
 	}
-	return failure(r, health.Unproved, why, f.err)
+	return failure(r, health.Unverified, why, f.err)
 }
 
 // cause blames the credential if that is all that the identity check lacks.

@@ -68,8 +68,8 @@ func TestAProbeEndsInOneVerdict(t *testing.T) {
 		"another cluster":          {probeFacts{response: of(passes), identity: foreign}, health.WrongCluster, cause.OtherCluster, ""},
 		"it also fails the probe":  {probeFacts{response: of(unauthorized), identity: foreign}, health.WrongCluster, cause.OtherCluster, ""},
 		"the UID request gets 401": {probeFacts{response: of(passes), identity: unverified}, health.Credential, cause.Unauthorized, ""},
-		"a user's plugin fails":    {probeFacts{response: of(noPlugin), identity: ofAUser}, health.Unproved, cause.NoCredential, ""},
-		"it is only slow":          {probeFacts{response: of(slowPlugin), identity: ofAUser}, health.Unproved, cause.Unverified, ""},
+		"a user's plugin fails":    {probeFacts{response: of(noPlugin), identity: ofAUser}, health.Unverified, cause.NoCredential, ""},
+		"it is only slow":          {probeFacts{response: of(slowPlugin), identity: ofAUser}, health.Unverified, cause.Unverified, ""},
 		"the primary has not responded": {
 			probeFacts{response: of(passes), identity: identityFacts{err: verify.ErrAwaitingPrimary}}, health.Local, cause.AwaitsPrimary, "",
 		},

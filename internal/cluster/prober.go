@@ -37,7 +37,7 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	defer done()
 	check, failing := m.record.BeginProbe()
 	if failing {
-		m.upstream.Heard(began) // sends a ping, whose response onlyConnectingFails looks for
+		m.upstream.ReceivedSince(began) // sends a ping, whose response onlyConnectingFails looks for
 	}
 	var facts probeFacts
 	facts.response = p.request(ctx, m, t, path, fresh, began)
@@ -184,10 +184,10 @@ func onlyConnectingFails(ctx context.Context, m *member, r health.Result, began 
 	switch r.Kind {
 	case health.ConnectTimeout, health.Unresolved, health.Unreachable, health.Reset, health.Protocol:
 		pingPending := func() bool { return m.upstream.Connected() && ctx.Err() == nil && time.Since(began) < pingWait }
-		for r.Unconnected && !m.upstream.Heard(began) && pingPending() {
+		for r.Unconnected && !m.upstream.ReceivedSince(began) && pingPending() {
 			time.Sleep(pingWait / 10)
 		}
-		return r.Unconnected && m.upstream.Heard(began)
+		return r.Unconnected && m.upstream.ReceivedSince(began)
 	default:
 		return false
 	}

@@ -159,7 +159,7 @@ func (r *router) directRoutes(load map[string]balancer.MemberStatus) (direct []d
 	c := r.cluster
 	for _, s := range c.group.Snapshot() {
 		if m := c.member(s.ID); m != nil && !m.relayed() {
-			timedOut := !c.group.Evidence(s.ID).SilentSince.IsZero()
+			timedOut := !c.group.HealthData(s.ID).SilentSince.IsZero()
 			direct = append(direct, directRoute{member: m, status: s, drained: load[s.ID].Draining, timedOut: timedOut})
 		}
 	}
@@ -174,10 +174,10 @@ func (r *router) probeRoute(ctx context.Context, id string, m *member) (stop fun
 	if r.relay == nil || m.relayed() || c.group.State(id) != health.Ready {
 		return func() {}
 	}
-	evidence := c.group.Evidence(id)
-	limit := evidence.Allow(evidence.Patience())
+	healthData := c.group.HealthData(id)
+	limit := healthData.Allow(healthData.DialWait())
 	ctx, cancel := context.WithCancel(ctx)
-	late := routerGuard.After(evidence.Patience(), func() {
+	late := routerGuard.After(healthData.DialWait(), func() {
 		dialing, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		if conn, err := m.dial(dialing); err == nil {

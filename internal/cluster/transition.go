@@ -118,13 +118,13 @@ func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 		c.abortRequests(m)
 	case t.To == health.Down, t.To == health.Degraded && t.Cause != health.Timeout:
 		// Keep idle connections if there is no other server. They may still work when probes or new dials fail.
-		if t.Cause == health.ShuttingDown || c.group.Evidence(t.ID).Alternative {
+		if t.Cause == health.ShuttingDown || c.group.HealthData(t.ID).Alternative {
 			m.upstream.CloseIdle()
 		}
 		if t.To == health.Down {
 			m.upstream.Dismiss()
 		}
-		if t.Cause == health.Unproved && c.otherTakesRequests(t.ID) { // it may hang on everything but its probes
+		if t.Cause == health.Unverified && c.otherTakesRequests(t.ID) { // it may hang on everything but its probes
 			c.openWork.OnUnverified(t.ID)
 		}
 	}
@@ -242,7 +242,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	if m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Code != 0) {
 		m.upstream.CloseUnpinged()
 	}
-	if r.Kind == health.Unproved {
+	if r.Kind == health.Unverified {
 		c.tests.TestStorageIfDue(c.testServer(m))
 	}
 	if m.onStandby() {
@@ -260,7 +260,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	c.openWork.OnProbe(c.workServer(m), r)
 	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
 		m.responded.Store(true)
-		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {
+		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.HealthData(id).SlowToConnect() {
 			m.upstream.Own().Keep() // connect in advance, so that a failover to this server is fast
 		}
 	}

@@ -51,7 +51,7 @@ func (u *usage) markUsed() {
 	}
 }
 
-// justWoken reports whether idle mode has ended less than wakeTime ago: see [silence.Evidence.Woken].
+// justWoken reports whether idle mode has ended less than wakeTime ago: see [silence.HealthData.Woken].
 // It is always false if gate.Watched is set.
 func (u *usage) justWoken() bool {
 	woken := u.woken.Load()

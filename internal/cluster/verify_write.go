@@ -23,7 +23,7 @@ const writeRetryPeriod = 5 * time.Second
 
 var errUnknownAddress = errors.New("the address is not among the server's known ones")
 
-// verifyWrite implements [upstream.Options.Vouch]. It waits until a write may use a member's connection
+// verifyWrite implements [upstream.Options.VerifyConn]. It waits until a write may use a member's connection
 // to remote that was opened at the given time, or returns why it may not. Reads need no such check, but
 // a write to another cluster cannot be undone.
 func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, opened time.Time) error {

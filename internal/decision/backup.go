@@ -17,9 +17,9 @@ type backups struct {
 	opened  time.Time // when the store read its file
 	initial time.Time // when that file was written; zero if there was none
 
-	adopted time.Time       // when the backup that was merged last was written; guarded by writing
-	decided map[string]bool // the names that were revoked or lifted here since opened; guarded by mu
-	intents []gossip.Intent // see [Store.TakeRestored]; guarded by mu
+	adopted   time.Time         // when the backup that was merged last was written; guarded by writing
+	decided   map[string]bool   // the names that were revoked or lifted here since opened; guarded by mu
+	decisions []gossip.Decision // see [Store.TakeRestored]; guarded by mu
 }
 
 // isBackup reports whether a state was written before this process began, and after the state with which it
@@ -60,7 +60,7 @@ func (s *Store) adoptBackup() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := s.state.clone()
-	s.backups.intents = append(s.backups.intents, next.adopt(&backup, s.backups.decided, time.Now())...)
+	s.backups.decisions = append(s.backups.decisions, next.adopt(&backup, s.backups.decided, time.Now())...)
 	s.state = next
 	s.unsaved = true
 	s.signal()
@@ -69,7 +69,7 @@ func (s *Store) adoptBackup() {
 // adopt adds the revocations of a backup, except those of the decided names, and those that a peer has
 // replaced. It shortens none. They keep their counters, so that a later lift still wins if it is not known
 // yet. adopt returns those that gossip had sent.
-func (s *State) adopt(backup *State, decided map[string]bool, now time.Time) (sent []gossip.Intent) {
+func (s *State) adopt(backup *State, decided map[string]bool, now time.Time) (sent []gossip.Decision) {
 	ours := byClient(s.Revoked)
 	theirs := backup.latest()
 	for _, r := range backup.Revoked {
@@ -86,7 +86,7 @@ func (s *State) adopt(backup *State, decided map[string]bool, now time.Time) (se
 			s.Revoked[at].Covers = r.Covers
 			continue
 		}
-		same := func(i gossip.Intent) bool { return subjectOf(i) == about }
+		same := func(i gossip.Decision) bool { return subjectOf(i) == about }
 		s.Revoked = slices.DeleteFunc(s.Revoked, func(old Revocation) bool { return old.Client == r.Client })
 		s.Revoked = append(s.Revoked, r)
 		if i, known := backup.atPeers(about); known {
@@ -110,12 +110,12 @@ func (r Revocation) extends(revoked map[string]Revocation, now time.Time) bool {
 
 // TakeRestored returns, once, the peers' decisions that were adopted from a backup. Pass them to
 // [gossip.Mesh.Import].
-func (s *Store) TakeRestored() []gossip.Intent {
+func (s *Store) TakeRestored() []gossip.Decision {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	intents := s.backups.intents
-	s.backups.intents = nil
-	return intents
+	decisions := s.backups.decisions
+	s.backups.decisions = nil
+	return decisions
 }
 
 // logDropped logs the decisions that were lost when kept overwrote another program's file.

@@ -32,8 +32,8 @@ func putFile(t *testing.T, path string, age time.Duration, state State) {
 func TestWhichRevocationsOfABackupAreAdopted(t *testing.T) {
 	type ends = map[string]time.Time
 	soon := time.Now().Add(time.Hour).Truncate(time.Second).UTC()
-	aboutAnn := func(on bool, counter uint64) []gossip.Intent {
-		return []gossip.Intent{{Kind: gossip.Revoke, Target: gossip.ClientID("ann"), Name: "ann", On: on, Counter: counter, By: "b"}}
+	aboutAnn := func(on bool, counter uint64) []gossip.Decision {
+		return []gossip.Decision{{Kind: gossip.Revoke, Target: gossip.ClientID("ann"), Name: "ann", On: on, Counter: counter, By: "b"}}
 	}
 	backup := State{Revoked: []Revocation{{Client: "ann"}, {Client: "old", Until: time.Unix(1, 0)}}, Mesh: aboutAnn(true, 5)}
 	for name, c := range map[string]struct {
@@ -98,7 +98,7 @@ func TestTheDroppedDecisionsOfABackupAreLogged(t *testing.T) {
 	putFile(t, s.path, time.Hour, State{
 		Revoked: []Revocation{{Client: "ann"}, {Client: "bob"}},
 		Drained: []Drain{{Cluster: "prod", Upstream: "a"}}, HostDrained: time.Now(),
-		Pending: []gossip.Intent{{Kind: gossip.Grant, Target: "t", Name: "cid", On: true, Request: "r1", Until: time.Now().Add(time.Hour)}},
+		Pending: []gossip.Decision{{Kind: gossip.Grant, Target: "t", Name: "cid", On: true, Request: "r1", Until: time.Now().Add(time.Hour)}},
 	})
 	must(t, s.Unrevoke("bob"))
 	lines := logs.FilterMessageSnippet("dropped").All()

@@ -10,12 +10,12 @@ import (
 // Change is one difference between two states: a drain or a revocation that
 // began or ended.
 type Change struct {
-	Kind              gossip.IntentKind // gossip.Drain or gossip.Revoke
-	Cluster, Upstream string            // of a drain
-	Client            string            // of a revocation
-	On                bool              // it began
-	Reason            string            // of a revocation that began
-	By                string            // the host that decided it; "" if it was this one, without gossip
+	Kind              gossip.DecisionKind // gossip.Drain or gossip.Revoke
+	Cluster, Upstream string              // of a drain
+	Client            string              // of a revocation
+	On                bool                // it began
+	Reason            string              // of a revocation that began
+	By                string              // the host that decided it; "" if it was this one, without gossip
 }
 
 // Since lists the changes from an earlier state to s. An expired revocation is

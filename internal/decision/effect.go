@@ -24,7 +24,7 @@ type Effect struct {
 func (c Change) Target() Target { return Target{Upstream{c.Cluster, c.Upstream}, c.Client} }
 
 // Targets returns what a drain or a revocation is about; nothing if that is not configured.
-func (k *Known) Targets(i gossip.Intent) (all []Target) {
+func (k *Known) Targets(i gossip.Decision) (all []Target) {
 	if i.Kind == gossip.Revoke {
 		if client, configured := k.client(i); configured {
 			all = append(all, Target{Client: client})
@@ -38,7 +38,7 @@ func (k *Known) Targets(i gossip.Intent) (all []Target) {
 }
 
 // client returns whom a revocation is about.
-func (k *Known) client(i gossip.Intent) (name string, configured bool) {
+func (k *Known) client(i gossip.Decision) (name string, configured bool) {
 	if i.Name != "" && gossip.ClientID(i.Name) == i.Target {
 		return i.Name, true
 	}

@@ -32,8 +32,8 @@ const MaxSkew = 5 * time.Minute
 
 // Grants returns the latest decision about each access request that has not been ended, oldest first.
 // Package grant determines which of them are in effect.
-func (s State) Grants() []gossip.Intent {
-	return slices.DeleteFunc(s.decided(gossip.Grant, s.latest()), func(i gossip.Intent) bool {
+func (s State) Grants() []gossip.Decision {
+	return slices.DeleteFunc(s.decided(gossip.Grant, s.latest()), func(i gossip.Decision) bool {
 		return slices.Contains(s.Over, i.Request)
 	})
 }
@@ -47,13 +47,13 @@ func (s State) Refuses(name string, now time.Time) bool {
 
 // Grant records an approval. Its loss in a restart harms nobody, so it takes effect even if it
 // cannot be saved.
-func (s *Store) Grant(i gossip.Intent) error {
+func (s *Store) Grant(i gossip.Decision) error {
 	return s.change(true, func(next *State) { next.queue(i) })
 }
 
 // Request records an access request. It is saved in the background, so that no operator waits
 // for the disk because of clients.
-func (s *Store) Request(i gossip.Intent) { s.changeSoon(func(next *State) { next.queue(i) }) }
+func (s *Store) Request(i gossip.Decision) { s.changeSoon(func(next *State) { next.queue(i) }) }
 
 // EndGrant denies a request, or ends a grant.
 func (s *Store) EndGrant(key GrantKey) error {
@@ -77,7 +77,7 @@ func (s *Store) MarkOver(ids []string) {
 }
 
 func (s *State) endGrant(client, target string) {
-	s.queue(gossip.Intent{Kind: gossip.Grant, Target: target, Name: client})
+	s.queue(gossip.Decision{Kind: gossip.Grant, Target: target, Name: client})
 }
 
 // endGrants ends all grants and requests of a client or person that is being revoked.
@@ -93,7 +93,7 @@ func (s *State) endGrants(of string) {
 // them. before holds the decisions from before the merge with the peers' state. A grant that is unchanged
 // since then also ends if a peer revoked its holder and lifted the revocation while this host was
 // disconnected.
-func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
+func (s *State) endRevoked(before map[subject]gossip.Decision, now time.Time) {
 	latest := s.latest()
 	missed := func(name string) bool {
 		about := subject{gossip.Revoke, gossip.ClientID(name)}
@@ -101,7 +101,7 @@ func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
 		last := latest[about]
 		// Only gossip sets By.
 		liftWasPending := known.Counter > 0 && known.By == ""
-		liftsKnown := (known.On || liftWasPending) && !last.On && last.Counter == known.Counter+1 // see [gossip.Mesh.Intend]
+		liftsKnown := (known.On || liftWasPending) && !last.On && last.Counter == known.Counter+1 // see [gossip.Mesh.Decide]
 		return last.Counter > known.Counter && !liftsKnown
 	}
 	for _, i := range s.decided(gossip.Grant, latest) {
@@ -118,14 +118,14 @@ func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
 func (s *State) forgetOver() {
 	granted := s.decided(gossip.Grant, s.latest())
 	s.Over = slices.DeleteFunc(s.Over, func(id string) bool {
-		return !slices.ContainsFunc(granted, func(i gossip.Intent) bool { return i.Request == id })
+		return !slices.ContainsFunc(granted, func(i gossip.Decision) bool { return i.Request == id })
 	})
 }
 
 // forgetGrants drops all grants and requests. It is for a state file that another host wrote, or
 // that is dated in the future. The peers may still know the grants.
 func (s *State) forgetGrants() {
-	grant := func(i gossip.Intent) bool { return i.Kind == gossip.Grant && i.On }
+	grant := func(i gossip.Decision) bool { return i.Kind == gossip.Grant && i.On }
 	s.Mesh = slices.DeleteFunc(s.Mesh, grant)
 	s.Pending = slices.DeleteFunc(s.Pending, grant)
 }

@@ -14,15 +14,15 @@ import (
 func nameOf(client string) GrantName { return GrantName{client, "prod", "all"} }
 
 // asked returns a pending request.
-func asked(client string) gossip.Intent {
-	return gossip.Intent{
+func asked(client string) gossip.Decision {
+	return gossip.Decision{
 		Kind: gossip.Grant, Target: nameOf(client).Target(), Name: client, On: true, Request: "id-" + client,
 		Reason: "why", Wanted: time.Hour, At: time.Now().UTC(), Until: time.Now().Add(24 * time.Hour).UTC(),
 	}
 }
 
 // approved returns a grant that is active for an hour.
-func approved(client string) gossip.Intent {
+func approved(client string) gossip.Decision {
 	i := asked(client)
 	i.Wanted, i.Until, i.ApprovedBy = 0, i.At.Add(time.Hour), "bob"
 	return i
@@ -114,19 +114,19 @@ func TestAPeersRevocationEndsGrants(t *testing.T) {
 	must(t, made.Grant(approved("dev/ann")))
 	granted := made.Snapshot().Pending[0]
 	granted.By = "b"
-	revoked := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), On: true, By: "b", Counter: 1}
-	lifted := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), By: "b", Counter: 2}
+	revoked := gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), On: true, By: "b", Counter: 1}
+	lifted := gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), By: "b", Counter: 2}
 	later := granted
 	later.Request, later.Counter = "later", granted.Counter+1
 	for name, c := range map[string]struct {
-		news [][]gossip.Intent
+		news [][]gossip.Decision
 		want string
 	}{
-		"a grant, then a revocation":      {[][]gossip.Intent{{granted}, {granted, revoked}, {granted, lifted}}, ""},
-		"a revocation, then a grant":      {[][]gossip.Intent{{revoked}, {granted, revoked}, {granted, lifted}}, ""},
-		"a revocation that it missed":     {[][]gossip.Intent{{granted}, {granted, lifted}}, ""},
-		"a grant after that":              {[][]gossip.Intent{{granted}, {later, lifted}, {later, lifted}}, "dev/ann"},
-		"an old revocation, at its start": {[][]gossip.Intent{{granted, lifted}, {granted, lifted}}, "dev/ann"},
+		"a grant, then a revocation":      {[][]gossip.Decision{{granted}, {granted, revoked}, {granted, lifted}}, ""},
+		"a revocation, then a grant":      {[][]gossip.Decision{{revoked}, {granted, revoked}, {granted, lifted}}, ""},
+		"a revocation that it missed":     {[][]gossip.Decision{{granted}, {granted, lifted}}, ""},
+		"a grant after that":              {[][]gossip.Decision{{granted}, {later, lifted}, {later, lifted}}, "dev/ann"},
+		"an old revocation, at its start": {[][]gossip.Decision{{granted, lifted}, {granted, lifted}}, "dev/ann"},
 	} {
 		s := openStore(t, "")
 		for _, peers := range c.news {
@@ -142,7 +142,7 @@ func TestAPeersRevocationEndsGrants(t *testing.T) {
 // they have missed.
 func TestLiftingALiftedRevocationSendsNothing(t *testing.T) {
 	s := openStore(t, "")
-	s.Settle([]gossip.Intent{{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), By: "b", Counter: 2}}, nil, &Known{})
+	s.Settle([]gossip.Decision{{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), By: "b", Counter: 2}}, nil, &Known{})
 	must(t, s.Unrevoke("dev"))
 	if sent := s.Snapshot().Pending; len(sent) > 0 {
 		t.Errorf("lifting what is lifted sends %+v", sent)
@@ -152,7 +152,7 @@ func TestLiftingALiftedRevocationSendsNothing(t *testing.T) {
 // It could outrank a drain that a peer has decided on since the first one.
 func TestASecondUndrainIsNotSent(t *testing.T) {
 	s := openStore(t, "")
-	s.Settle([]gossip.Intent{{Kind: gossip.Drain, Target: "key", By: "b", Counter: 2}}, nil, &Known{})
+	s.Settle([]gossip.Decision{{Kind: gossip.Drain, Target: "key", By: "b", Counter: 2}}, nil, &Known{})
 	must(t, s.Drain("prod", "10.0.0.1:6443", false, "key"))
 	if sent := s.Snapshot().Pending; len(sent) > 0 {
 		t.Errorf("undraining what is undrained sends %+v", sent)
@@ -205,7 +205,7 @@ func TestRequestsDoNotWaitForTheDisk(t *testing.T) {
 }
 
 func TestAGrantThatIsOverHereStaysOverWhileThePeersHaveIt(t *testing.T) {
-	s, known := openStore(t, ""), []gossip.Intent{approved("ann")}
+	s, known := openStore(t, ""), []gossip.Decision{approved("ann")}
 	s.Settle(known, nil, &Known{})
 	s.MarkOver([]string{known[0].Request})
 	if s.Settle(known, nil, &Known{}); list(s) != "" || len(s.Snapshot().Pending) > 0 {

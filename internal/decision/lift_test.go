@@ -10,7 +10,7 @@ import (
 func TestALiftEndsGrantsOnlyIfItsRevocationWasMissed(t *testing.T) {
 	granted := approved("dev/ann")
 	granted.Counter = 1
-	expired := gossip.Intent{
+	expired := gossip.Decision{
 		Kind: gossip.Revoke, Target: gossip.ClientID("dev"), Name: "dev",
 		On: true, Until: time.Now().Add(-time.Hour).UTC(), Counter: 10,
 	}
@@ -22,9 +22,9 @@ func TestALiftEndsGrantsOnlyIfItsRevocationWasMissed(t *testing.T) {
 		"the lift is of a later revocation":                      {12, ""},
 	} {
 		s := openStore(t, "")
-		s.Settle([]gossip.Intent{granted, expired}, nil, &Known{})
-		lifted := gossip.Intent{Kind: gossip.Revoke, Target: expired.Target, Counter: c.counter}
-		s.Settle([]gossip.Intent{granted, lifted}, nil, &Known{})
+		s.Settle([]gossip.Decision{granted, expired}, nil, &Known{})
+		lifted := gossip.Decision{Kind: gossip.Revoke, Target: expired.Target, Counter: c.counter}
+		s.Settle([]gossip.Decision{granted, lifted}, nil, &Known{})
 		if got := list(s); got != c.want {
 			t.Errorf("%s: the grants are %q, want %q", name, got, c.want)
 		}
@@ -34,7 +34,7 @@ func TestALiftEndsGrantsOnlyIfItsRevocationWasMissed(t *testing.T) {
 func TestALiftThatWaitedForAPeerEndsNoLaterGrant(t *testing.T) {
 	granted := approved("dev/ann")
 	granted.Counter = 1
-	revoked := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), Name: "dev", On: true, By: "a", Counter: 10}
+	revoked := gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), Name: "dev", On: true, By: "a", Counter: 10}
 	for name, c := range map[string]struct {
 		counter uint64
 		want    string
@@ -43,13 +43,13 @@ func TestALiftThatWaitedForAPeerEndsNoLaterGrant(t *testing.T) {
 		"a peer has lifted a later revocation": {12, ""},
 	} {
 		s := openStore(t, "")
-		s.Settle([]gossip.Intent{revoked}, nil, &Known{})
+		s.Settle([]gossip.Decision{revoked}, nil, &Known{})
 		if err := s.Unrevoke("dev"); err != nil {
 			t.Fatal(err)
 		}
 		s.Request(granted)
-		lifted := gossip.Intent{Kind: gossip.Revoke, Target: revoked.Target, By: "a", Counter: c.counter}
-		s.Settle([]gossip.Intent{granted, lifted}, nil, &Known{})
+		lifted := gossip.Decision{Kind: gossip.Revoke, Target: revoked.Target, By: "a", Counter: c.counter}
+		s.Settle([]gossip.Decision{granted, lifted}, nil, &Known{})
 		if got := list(s); got != c.want {
 			t.Errorf("%s: the grants are %q, want %q", name, got, c.want)
 		}

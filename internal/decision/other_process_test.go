@@ -29,7 +29,7 @@ func TestTheDecisionsOfAnotherProcessAreNotOverwritten(t *testing.T) {
 			return err
 		},
 		"an approval": func(s *Store) error {
-			return s.Grant(gossip.Intent{Kind: gossip.Grant, Target: "t", On: true, Request: "1", Until: time.Now().Add(time.Hour)})
+			return s.Grant(gossip.Decision{Kind: gossip.Grant, Target: "t", On: true, Request: "1", Until: time.Now().Add(time.Hour)})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

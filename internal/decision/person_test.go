@@ -28,7 +28,7 @@ func TestAPersonIsRevokedOnEveryHost(t *testing.T) {
 	if len(sent) != 1 || sent[0].Name != "dev/corp:ann" {
 		t.Fatalf("sent %+v", sent)
 	}
-	forged := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("x"), Name: "dev/corp:ben", On: true}
+	forged := gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("x"), Name: "dev/corp:ben", On: true}
 	there.Settle(append(sent, forged), nil, &Known{})
 	if got := there.Revocations(); len(got) != 1 || !got["dev/corp:ann"].IsZero() {
 		t.Errorf("revoked there: %v", got)
@@ -39,8 +39,8 @@ func TestAPersonIsRevokedOnEveryHost(t *testing.T) {
 	if err := here.Unrevoke("dev/corp:ann"); err != nil {
 		t.Fatal(err)
 	}
-	lifted := gossip.Intent{Kind: gossip.Revoke, Target: sent[0].Target, Name: sent[0].Name, Counter: 2}
-	there.Settle([]gossip.Intent{lifted}, nil, &Known{})
+	lifted := gossip.Decision{Kind: gossip.Revoke, Target: sent[0].Target, Name: sent[0].Name, Counter: 2}
+	there.Settle([]gossip.Decision{lifted}, nil, &Known{})
 	if got := there.Revocations(); len(got) != 0 {
 		t.Errorf("after the revocation was lifted: %v", got)
 	}
@@ -90,7 +90,7 @@ func TestAStateFileOfAnotherHost(t *testing.T) {
 	}
 	lifted := sent[0]
 	lifted.On, lifted.Counter = false, 8
-	here.Settle([]gossip.Intent{lifted, sent[1]}, nil, &Known{})
+	here.Settle([]gossip.Decision{lifted, sent[1]}, nil, &Known{})
 	if _, ben := here.Revocations()["dev/corp:ben"]; !ben || len(here.Revocations()) != 1 {
 		t.Errorf("when the peers had lifted ann's: %v, want ben's alone", here.Revocations())
 	}

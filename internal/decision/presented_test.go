@@ -52,7 +52,7 @@ func TestAWithdrawnGrantIsNotSent(t *testing.T) {
 func TestTargetsOfDecisions(t *testing.T) {
 	k := Known{Upstreams: map[string][]Upstream{"a": {{"prod", "x"}}}, Clients: map[string]string{gossip.ClientID("bob"): "bob"}}
 	var got []Target
-	for _, i := range []gossip.Intent{
+	for _, i := range []gossip.Decision{
 		{Kind: gossip.Drain, Target: "a"},
 		{Kind: gossip.Drain, Target: "unknown"},
 		{Kind: gossip.Revoke, Target: gossip.ClientID("bob")},

@@ -83,7 +83,7 @@ func (s State) RecordedSince(before State) (names []string) {
 // ShareRecords returns the peers' active revocations whose record lacks words that this host has, with those words
 // appended. As with [State.NameRevocations], which has to come first, the result outranks only the decision that
 // it was made from. If two hosts append at once, the one that loses appends again.
-func (s State) ShareRecords(peers []gossip.Intent, now time.Time) (longer []gossip.Intent) {
+func (s State) ShareRecords(peers []gossip.Decision, now time.Time) (longer []gossip.Decision) {
 	revoked := byClient(s.Revoked)
 	for _, i := range peers {
 		if i.Kind != gossip.Revoke || !holds(i, now) {

@@ -67,7 +67,7 @@ func TestTheRecordOfAnExpiredRevocationDoesNotJoinTheNext(t *testing.T) {
 	now := time.Now()
 	s := State{
 		Revoked: []Revocation{{Client: "ci", Until: now, Covers: "token:a complete"}},
-		Mesh:    []gossip.Intent{Revocation{Client: "ci", Covers: "token:b complete"}.intent()},
+		Mesh:    []gossip.Decision{Revocation{Client: "ci", Covers: "token:b complete"}.decision()},
 	}
 	if shared := s.ShareRecords(s.Mesh, now); len(shared) > 0 {
 		t.Errorf("the peers get %+v", shared)

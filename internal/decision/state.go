@@ -29,10 +29,10 @@ type State struct {
 	// decisions, it does not apply to the peers.
 	HostDrained time.Time `json:"hostDrained,omitzero"`
 	// Mesh holds all decisions that the peers know, in gossip's form.
-	Mesh []gossip.Intent `json:"mesh,omitempty"`
+	Mesh []gossip.Decision `json:"mesh,omitempty"`
 	// Pending are this host's decisions that have not been sent to the peers yet, because gossip is off or
 	// no peer has been reachable. Each has the Counter and At of the decision that it replaces.
-	Pending []gossip.Intent `json:"pending,omitempty"`
+	Pending []gossip.Decision `json:"pending,omitempty"`
 	// Over are the IDs of grants that have expired by this host's clock, but that the granting host has not
 	// ended yet.
 	Over []string `json:"over,omitempty"`
@@ -67,9 +67,9 @@ type Revocation struct {
 	Local revocable.Record `json:"local,omitempty"`
 }
 
-// intent returns the revocation in gossip's form.
-func (r Revocation) intent() gossip.Intent {
-	return gossip.Intent{
+// decision returns the revocation in gossip's form.
+func (r Revocation) decision() gossip.Decision {
+	return gossip.Decision{
 		Kind: gossip.Revoke, Target: gossip.ClientID(r.Client),
 		Name: r.Client, On: true, Until: r.Until, Reason: r.Reason, Covers: r.Covers,
 	}
@@ -99,14 +99,14 @@ func (k *Known) key(u Upstream) string {
 
 // subject is what a decision is about.
 type subject struct {
-	kind   gossip.IntentKind
+	kind   gossip.DecisionKind
 	target string
 }
 
-func subjectOf(i gossip.Intent) subject { return subject{i.Kind, i.Target} }
+func subjectOf(i gossip.Decision) subject { return subject{i.Kind, i.Target} }
 
 // holds reports whether a decision is in effect.
-func holds(i gossip.Intent, now time.Time) bool { return i.On && !i.Expired(now) }
+func holds(i gossip.Decision, now time.Time) bool { return i.On && !i.Expired(now) }
 
 // clone returns a copy that can be edited.
 func (s State) clone() State {
@@ -133,7 +133,7 @@ func (s State) SameDecisions(other State) bool {
 // decision that the peers know, because they must learn that it has ended.
 func (s *State) forgetExpired(now time.Time) {
 	s.Revoked = slices.DeleteFunc(s.Revoked, func(r Revocation) bool { return r.expired(now) })
-	s.Pending = slices.DeleteFunc(s.Pending, func(p gossip.Intent) bool {
+	s.Pending = slices.DeleteFunc(s.Pending, func(p gossip.Decision) bool {
 		_, known := s.atPeers(subjectOf(p))
 		unsharedGrant := p.Kind == gossip.Grant && !known
 		return p.Expired(now) && (p.Counter == 0 || unsharedGrant)
@@ -144,8 +144,8 @@ func (r Revocation) expired(now time.Time) bool { return !r.Until.IsZero() && !n
 
 // latest returns the last decision about each subject: a pending one replaces
 // what the peers know.
-func (s State) latest() map[subject]gossip.Intent {
-	all := make(map[subject]gossip.Intent, len(s.Mesh)+len(s.Pending))
+func (s State) latest() map[subject]gossip.Decision {
+	all := make(map[subject]gossip.Decision, len(s.Mesh)+len(s.Pending))
 	for _, i := range slices.Concat(s.Mesh, s.Pending) {
 		all[subjectOf(i)] = i
 	}
@@ -171,7 +171,7 @@ func (s *State) follow(k *Known, now time.Time) {
 	s.followRevocations(latest, k, now)
 }
 
-func (s *State) followDrains(latest map[subject]gossip.Intent, k *Known, now time.Time) {
+func (s *State) followDrains(latest map[subject]gossip.Decision, k *Known, now time.Time) {
 	var drained []Drain
 	have := make(map[Upstream]bool)
 	for _, d := range s.Drained {
@@ -200,7 +200,7 @@ func (s *State) followDrains(latest map[subject]gossip.Intent, k *Known, now tim
 	s.Drained = drained
 }
 
-func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, now time.Time) {
+func (s *State) followRevocations(latest map[subject]gossip.Decision, k *Known, now time.Time) {
 	var revoked []Revocation
 	have := make(map[string]bool)
 	for _, r := range s.Revoked {
@@ -231,12 +231,12 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 }
 
 // inEffect lists the decisions of a kind that are in effect, oldest first.
-func (s *State) inEffect(kind gossip.IntentKind, latest map[subject]gossip.Intent, now time.Time) []gossip.Intent {
-	return slices.DeleteFunc(s.decided(kind, latest), func(i gossip.Intent) bool { return i.Expired(now) })
+func (s *State) inEffect(kind gossip.DecisionKind, latest map[subject]gossip.Decision, now time.Time) []gossip.Decision {
+	return slices.DeleteFunc(s.decided(kind, latest), func(i gossip.Decision) bool { return i.Expired(now) })
 }
 
 // decided lists the decisions of a kind that were not withdrawn, oldest first.
-func (s *State) decided(kind gossip.IntentKind, latest map[subject]gossip.Intent) (all []gossip.Intent) {
+func (s *State) decided(kind gossip.DecisionKind, latest map[subject]gossip.Decision) (all []gossip.Decision) {
 	for _, i := range slices.Concat(s.Mesh, s.Pending) {
 		if i.Kind == kind && latest[subjectOf(i)] == i && i.On {
 			all = append(all, i)

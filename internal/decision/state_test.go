@@ -35,11 +35,11 @@ func known() *Known {
 
 func TestDecisionsTakeEffect(t *testing.T) {
 	hour := time.Now().Add(time.Hour)
-	revoke := func(client string, on bool, until time.Time) gossip.Intent {
-		return gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), On: on, Until: until}
+	revoke := func(client string, on bool, until time.Time) gossip.Decision {
+		return gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID(client), On: on, Until: until}
 	}
-	drain := func(key string, on bool) gossip.Intent {
-		return gossip.Intent{Kind: gossip.Drain, Target: key, On: on}
+	drain := func(key string, on bool) gossip.Decision {
+		return gossip.Decision{Kind: gossip.Drain, Target: key, On: on}
 	}
 	for name, c := range map[string]struct {
 		before  State
@@ -47,44 +47,44 @@ func TestDecisionsTakeEffect(t *testing.T) {
 		revoked map[string]time.Time
 	}{
 		"a drain applies in each cluster of the server": {
-			before:  State{Mesh: []gossip.Intent{drain(firstKey, true), drain(secondKey, false)}},
+			before:  State{Mesh: []gossip.Decision{drain(firstKey, true), drain(secondKey, false)}},
 			drained: []string{"prod/10.0.0.1:6443", "same/10.0.0.1:6443"},
 		},
 		"an undrain finds a server that is no longer configured": {
 			before: State{
 				Drained: []Drain{{Cluster: "prod", Upstream: "10.0.0.9:6443", Key: "0000000000000009"}, {Cluster: "prod", Upstream: "10.0.0.8:6443"}},
-				Mesh:    []gossip.Intent{drain("0000000000000009", false)},
+				Mesh:    []gossip.Decision{drain("0000000000000009", false)},
 			},
 			drained: []string{"prod/10.0.0.8:6443"},
 		},
 		"a drain outlasts a change of the server's CA": {
 			before: State{
 				Drained: []Drain{{Cluster: "prod", Upstream: "10.0.0.2:6443", Key: "0000000000000009"}},
-				Mesh:    []gossip.Intent{drain("0000000000000009", true)},
+				Mesh:    []gossip.Decision{drain("0000000000000009", true)},
 			},
 			drained: []string{"prod/10.0.0.2:6443"},
 		},
 		"a lift applies to a client that is not configured": {
-			before: State{Revoked: []Revocation{{Client: "late"}, {Client: "other"}}, Mesh: []gossip.Intent{revoke("late", false, time.Time{})}},
+			before: State{Revoked: []Revocation{{Client: "late"}, {Client: "other"}}, Mesh: []gossip.Decision{revoke("late", false, time.Time{})}},
 			revoked: map[string]time.Time{
 				"other": {},
 			},
 		},
 		"a revocation waits for its client to be configured": {
-			before:  State{Mesh: []gossip.Intent{revoke("alice", true, hour), revoke("late", true, time.Time{})}},
+			before:  State{Mesh: []gossip.Decision{revoke("alice", true, hour), revoke("late", true, time.Time{})}},
 			revoked: map[string]time.Time{"alice": hour},
 		},
 		"a revocation gets another end": {
-			before:  State{Revoked: []Revocation{{Client: "alice"}}, Mesh: []gossip.Intent{revoke("alice", true, hour)}},
+			before:  State{Revoked: []Revocation{{Client: "alice"}}, Mesh: []gossip.Decision{revoke("alice", true, hour)}},
 			revoked: map[string]time.Time{"alice": hour},
 		},
 		"an expired revocation ends": {
-			before: State{Revoked: []Revocation{{Client: "alice"}}, Mesh: []gossip.Intent{revoke("alice", true, time.Now().Add(-time.Minute))}},
+			before: State{Revoked: []Revocation{{Client: "alice"}}, Mesh: []gossip.Decision{revoke("alice", true, time.Now().Add(-time.Minute))}},
 		},
 		"a pending decision replaces what the peers know": {
 			before: State{
-				Revoked: []Revocation{{Client: "alice"}}, Mesh: []gossip.Intent{revoke("alice", true, hour), drain(secondKey, true)},
-				Pending: []gossip.Intent{revoke("alice", true, time.Time{}), drain(secondKey, false)},
+				Revoked: []Revocation{{Client: "alice"}}, Mesh: []gossip.Decision{revoke("alice", true, hour), drain(secondKey, true)},
+				Pending: []gossip.Decision{revoke("alice", true, time.Time{}), drain(secondKey, false)},
 			},
 			revoked: map[string]time.Time{"alice": {}},
 		},
@@ -122,7 +122,7 @@ func TestDecisionsTakeEffect(t *testing.T) {
 func TestARepeatedRevocationOfAPeerReplacesTheReason(t *testing.T) {
 	s := State{
 		Revoked: []Revocation{{Client: "alice", Reason: "on leave"}},
-		Mesh:    []gossip.Intent{Revocation{Client: "alice"}.intent()},
+		Mesh:    []gossip.Decision{Revocation{Client: "alice"}.decision()},
 	}
 	s.follow(known(), time.Now())
 	if diff := cmp.Diff([]Revocation{{Client: "alice"}}, s.Revoked); diff != "" {
@@ -133,7 +133,7 @@ func TestARepeatedRevocationOfAPeerReplacesTheReason(t *testing.T) {
 func TestUnsentDecisionsAreSaved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.json")
 	i := openStore(t, path)
-	i.Settle([]gossip.Intent{{Kind: gossip.Drain, Target: firstKey, On: true, By: "a", Counter: 7}}, nil, known())
+	i.Settle([]gossip.Decision{{Kind: gossip.Drain, Target: firstKey, On: true, By: "a", Counter: 7}}, nil, known())
 	for _, err := range []error{
 		i.Drain("prod", "10.0.0.1:6443", false, firstKey),
 		i.Drain("prod", "10.0.0.2:6443", true, secondKey),
@@ -145,7 +145,7 @@ func TestUnsentDecisionsAreSaved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []gossip.Intent{
+	want := []gossip.Decision{
 		{Kind: gossip.Drain, Target: firstKey, Counter: 7},
 		{Kind: gossip.Revoke, Target: gossip.ClientID("alice"), Name: "alice", On: true, Reason: "stolen"},
 	}
@@ -158,11 +158,11 @@ func TestDecisionsFromBeforeGossipAreQueued(t *testing.T) {
 	s := State{
 		Drained: []Drain{{Cluster: "prod", Upstream: "10.0.0.2:6443"}},
 		Revoked: []Revocation{{Client: "alice"}, {Client: "bob"}},
-		Mesh:    []gossip.Intent{{Kind: gossip.Revoke, Target: gossip.ClientID("bob"), On: true, Counter: 1}},
+		Mesh:    []gossip.Decision{{Kind: gossip.Revoke, Target: gossip.ClientID("bob"), On: true, Counter: 1}},
 	}
 	s.follow(known(), time.Now())
 	s.queueUnsent()
-	want := []gossip.Intent{
+	want := []gossip.Decision{
 		{Kind: gossip.Revoke, Target: gossip.ClientID("alice"), Name: "alice", On: true},
 		{Kind: gossip.Drain, Target: secondKey, On: true},
 	}
@@ -181,9 +181,9 @@ func TestDecisionsOfPeersAreSaved(t *testing.T) {
 		if err := i.Revoke("alice", time.Time{}, ""); !errors.Is(err, ErrNotSaved) {
 			t.Fatalf("error %v, want one about the file", err)
 		}
-		var mesh []gossip.Intent
+		var mesh []gossip.Decision
 		for n := range 100 {
-			mesh = append(mesh, gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("alice"), By: "b", Counter: uint64(n + 1)})
+			mesh = append(mesh, gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("alice"), By: "b", Counter: uint64(n + 1)})
 			i.Settle(mesh[n:], nil, known())
 		}
 		if len(i.Revocations()) != 0 {

@@ -46,7 +46,7 @@ func (s *Store) Drain(cluster, upstream string, on bool, keys ...string) error {
 		target := Upstream{cluster, upstream}
 		is := func(d Drain) bool { return d.upstream() == target }
 		for _, key := range keys {
-			next.queue(gossip.Intent{Kind: gossip.Drain, Target: key, On: on})
+			next.queue(gossip.Decision{Kind: gossip.Drain, Target: key, On: on})
 		}
 		if !on {
 			next.Drained = slices.DeleteFunc(next.Drained, is)
@@ -78,7 +78,7 @@ func (s *Store) RevokeAll(all []Revocation) error {
 			r.Local = earlier.Local.Merge(r.Local)
 			next.Revoked = slices.DeleteFunc(next.Revoked, func(old Revocation) bool { return old.Client == r.Client })
 			next.Revoked = append(next.Revoked, r)
-			next.queue(r.intent())
+			next.queue(r.decision())
 			next.endGrants(r.Client)
 			s.backups.decided[r.Client] = true
 		}
@@ -89,7 +89,7 @@ func (s *Store) RevokeAll(all []Revocation) error {
 func (s *Store) Unrevoke(client string) error {
 	err := s.change(false, func(next *State) {
 		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
-		next.queue(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: client})
+		next.queue(gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: client})
 	})
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (s *Store) change(restricts bool, edit func(*State)) error {
 
 // Settle stores the decisions that the peers know, and the decisions still to be sent to them. The change
 // takes effect at once, and [Store.Run] saves it soon after.
-func (s *Store) Settle(peers, pending []gossip.Intent, k *Known) {
+func (s *Store) Settle(peers, pending []gossip.Decision, k *Known) {
 	s.changeSoon(func(next *State) {
 		next.Mesh = peers
 		next.Pending = slices.Clone(pending)

@@ -49,8 +49,8 @@ func TestDecisionsSurviveARestart(t *testing.T) {
 	if len(revoked) != 2 || !revoked["alice"].IsZero() || !revoked["bob"].Equal(until) {
 		t.Errorf("revoked: %v, want alice without an end and bob until %v", revoked, until)
 	}
-	elsewhere := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("dave"), On: true}
-	again.Settle([]gossip.Intent{elsewhere}, nil, &Known{})
+	elsewhere := gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("dave"), On: true}
+	again.Settle([]gossip.Decision{elsewhere}, nil, &Known{})
 	for name, want := range map[string]bool{"alice": true, "bob": true, "carol": false, "dave": true, "erin": false} {
 		if got := again.IsRevoked(name); got != want {
 			t.Errorf("%s is revoked: %t, want %t", name, got, want)

@@ -12,7 +12,7 @@ import (
 //
 // All other fields are unchanged. So the result outranks only the decision that it was made from, and never a
 // later lift. Pass it to [gossip.Mesh.Import].
-func (s State) NameRevocations(peers []gossip.Intent, k *Known, now time.Time) (named []gossip.Intent) {
+func (s State) NameRevocations(peers []gossip.Decision, k *Known, now time.Time) (named []gossip.Decision) {
 	var revoked map[string]string // by ID; it includes removed clients
 	for _, i := range peers {
 		if i.Kind != gossip.Revoke || i.Name != "" || !holds(i, now) {

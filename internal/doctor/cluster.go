@@ -96,7 +96,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.Connection.Load, Files: c.Connection.Files, Name: c.Name})
 	if err != nil {
 		remedy := "correct it: kubectl config view shows how kubectl reads it"
-		if errors.As(err, new(*keptcontext.DoubtError)) {
+		if errors.As(err, new(*keptcontext.AmbiguousError)) {
 			remedy = "restore what is missing or damaged, or " + keptcontext.Remedy
 		}
 		f.fail("kubeconfig", remedy, "%v", err)

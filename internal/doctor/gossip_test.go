@@ -28,7 +28,7 @@ func TestGossipBeforeTheProcessRuns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := &doctor{options: Options{Timeout: plenty}, now: time.Now}
 			if strings.HasPrefix(tc.want, "warning dns") { // there may be no name server to answer
-				d.options.Timeout = patience
+				d.options.Timeout = waitLimit
 			}
 			found := checked(t, d.gossip(t.Context(), tc.bind, tc.peers))
 			if diff := cmp.Diff(tc.want, short(found, peer.Addr().String(), "P")); diff != "" {

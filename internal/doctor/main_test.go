@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 const canary = "canary-token-that-nothing-prints"
 
 // patience is for steps that are to fail for want of an answer.
-const patience = 300 * time.Millisecond
+const waitLimit = 300 * time.Millisecond
 
 // plenty is for steps that are answered, however busy the machine is.
 const plenty = time.Minute

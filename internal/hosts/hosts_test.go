@@ -50,7 +50,7 @@ func FuzzReport(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body string) {
 		IsRevocation(http.StatusUnauthorized, []byte(body))
 		s := NewService(nil, []byte(body))
-		s.Heard("a:1", ParseReport([]byte(body)))
+		s.SetReport("a:1", ParseReport([]byte(body)))
 		s.Follow(nil, time.Now())
 		for _, m := range s.Members() {
 			if m.URL.Scheme != "https" || !Plain(m.ID) && len(m.ID) < 253 {
@@ -225,8 +225,8 @@ func TestFollow(t *testing.T) {
 		"and gets no new requests while it has some left": {nil, listing("", "a"), Standing{Busy: true}, "a b(leaving) seed"},
 	} {
 		s := NewService([]string{"https://seed"}, []byte(`{"urls":["https://b","http://insecure"]}`))
-		s.Heard("a:443", c.a)
-		s.Heard("b:443", c.b)
+		s.SetReport("a:443", c.a)
+		s.SetReport("b:443", c.b)
 		changed := s.Follow(map[string]Standing{"b:443": c.is, "seed:443": down}, time.Now())
 		var got []string
 		for _, m := range s.Members() {
@@ -245,7 +245,7 @@ func TestAServiceIsBoundedAndRemembered(t *testing.T) {
 		for i := range 2 * Max {
 			names = append(names, fmt.Sprint(from, i))
 		}
-		s.Heard(from, listing("", names...))
+		s.SetReport(from, listing("", names...))
 		s.Follow(nil, time.Now())
 	}
 	if first, own := s.Cluster("first:8443", "first", false), s.Cluster("own:8443", "own", true); first != "first" || own != "own" {

@@ -109,8 +109,8 @@ func (s *Service) Cluster(id, name string, own bool) string {
 // never names the cluster, because a host without the client's grant may list hosts of any cluster.
 func (s *Service) VerifiedCluster() string { return s.cluster }
 
-// Heard records the report from an upstream's probe. Pass nil if there was no trusted report.
-func (s *Service) Heard(id string, r *Report) {
+// SetReport records the report from an upstream's probe. Pass nil if there was no trusted report.
+func (s *Service) SetReport(id string, r *Report) {
 	delete(s.reports, id)
 	if id == s.firstID {
 		s.firstName = ""

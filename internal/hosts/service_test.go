@@ -20,9 +20,9 @@ func TestAHostThatIsAwayIsRememberedForTwoWeeks(t *testing.T) {
 	}{{0, false, true}, {keepUnresponsive - time.Hour, false, true}, {0, true, true}, {keepUnresponsive, false, true}, {keepUnresponsive, false, false}} {
 		s := NewService(nil, saved) // each step is another process
 		s.Follow(nil, now)
-		s.Heard("a:443", listing("", "a"))
+		s.SetReport("a:443", listing("", "a"))
 		if step.listed {
-			s.Heard("a:443", listing("", "a", "b"))
+			s.SetReport("a:443", listing("", "a", "b"))
 		}
 		now = now.Add(step.after)
 		s.Follow(map[string]Standing{"b:443": {Down: true, Away: true}}, now)
@@ -36,7 +36,7 @@ func TestHostsThatAreAwayMakeRoomForNewOnes(t *testing.T) {
 	s, all := NewService(nil, nil), map[string]Standing{}
 	for i := range 2 * Max {
 		name := "h" + strconv.Itoa(i)
-		s.Heard("a:443", listing("", name))
+		s.SetReport("a:443", listing("", name))
 		s.Follow(all, time.Now())
 		if all[name+":443"] = (Standing{Down: true, Away: true}); !knows(s, name) || len(s.learned) > Max {
 			t.Fatalf("%s is known: %v, among %d hosts", name, knows(s, name), len(s.learned))
@@ -63,8 +63,8 @@ func TestARemovalHoldsUntilAHostThatKnowsOfRemovalsListsTheHostAgain(t *testing.
 		{"the removal is undone", with(listing("", "a", "b")), nil, false},
 	} {
 		s := NewService(nil, saved)
-		s.Heard("a:443", step.a)
-		s.Heard("b:443", step.b)
+		s.SetReport("a:443", step.a)
+		s.SetReport("b:443", step.b)
 		s.Follow(map[string]Standing{"b:443": {Busy: true}}, time.Now())
 		if saved = s.Memory(); slices.Equal(s.Removed(), []string{"b:443"}) != step.removed || knows(s, "b") == step.removed || !knows(s, "a") {
 			t.Errorf("%s: %s, want b removed: %v", step.name, saved, step.removed)
@@ -81,20 +81,20 @@ func TestIsRefusedCredential(t *testing.T) {
 
 func TestOnlyAVerifiedHostNamesTheCluster(t *testing.T) {
 	s := NewService(nil, []byte(`{"cluster":"","urls":["https://learned:8443"]}`)) // as v0.9.0 saves it without a grant
-	s.Heard("first:8443", &Report{})
+	s.SetReport("first:8443", &Report{})
 	s.Cluster("lab:8443", "lab", false)
-	s.Heard("lab:8443", nil)
+	s.SetReport("lab:8443", nil)
 	if name := NewService(nil, s.Memory()).VerifiedCluster(); name != "" {
 		t.Errorf("a refused host has named the cluster %q", name)
 	}
 	if name := s.Cluster("prod:8443", "prod", false); name != "prod" {
 		t.Errorf("the next host has to report %q", name)
 	}
-	s.Heard("first:8443", nil)
+	s.SetReport("first:8443", nil)
 	if name := s.Cluster("lab:8443", "lab", false); name != "prod" {
 		t.Errorf("during that host's verification, another has to report %q", name)
 	}
-	s.Heard("prod:8443", &Report{Cluster: "prod"})
+	s.SetReport("prod:8443", &Report{Cluster: "prod"})
 	if name := NewService(nil, s.Memory()).VerifiedCluster(); name != "prod" {
 		t.Errorf("the next process has the name %q, want prod", name)
 	}

@@ -21,8 +21,8 @@ func TestTheRevocationsOfABackupReachPeersAndUndoNoLaterLift(t *testing.T) {
 	for _, name := range []string{"bob", "carol", "dave"} {
 		backup.Revoked = append(backup.Revoked, decision.Revocation{Client: name})
 	}
-	backup.Mesh = []gossip.Intent{unnamed("bob", true, 1), unnamed("carol", true, 2)}
-	backup.Pending = []gossip.Intent{{Kind: gossip.Revoke, Target: gossip.ClientID("dave"), Name: "dave", On: true}}
+	backup.Mesh = []gossip.Decision{unnamed("bob", true, 1), unnamed("carol", true, 2)}
+	backup.Pending = []gossip.Decision{{Kind: gossip.Revoke, Target: gossip.ClientID("dave"), Name: "dave", On: true}}
 	raw, err := json.Marshal(backup)
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func TestTheRevocationsOfABackupReachPeersAndUndoNoLaterLift(t *testing.T) {
 	a.deciding.Unlock()
 	a.exchange()
 
-	b := n.host("b", saved([]gossip.Intent{unnamed("carol", false, 3)}))
+	b := n.host("b", saved([]gossip.Decision{unnamed("carol", false, 3)}))
 	for _, h := range []*host{a, b} {
 		h.await("all revocations but the lifted one", func() bool {
 			_, bob := h.store.Revocations()["bob"]

@@ -30,16 +30,16 @@ type decisions struct {
 	effect     func(decision.Target) decision.Effect // see [Options]
 	granted    func(request string) bool             // see [Options]
 	configured func() *known
-	settled    func([]gossip.Intent) // gets the decisions of all hosts after each exchange
+	settled    func([]gossip.Decision) // gets the decisions of all hosts after each exchange
 
-	due         chan struct{}      // cap 1: decided has to be called
-	unconfirmed chan gossip.Intent // decisions of peers that need a receipt
-	applied     chan confirmation  // receipts that wait for the state file
-	joined      atomic.Bool        // the decisions of some peer are known
-	unsent      atomic.Int64       // the number of unsent decisions that was last logged
+	due         chan struct{}        // cap 1: decided has to be called
+	unconfirmed chan gossip.Decision // decisions of peers that need a receipt
+	applied     chan confirmation    // receipts that wait for the state file
+	joined      atomic.Bool          // the decisions of some peer are known
+	unsent      atomic.Int64         // the number of unsent decisions that was last logged
 
 	// The decisions that had waited for the first peer, and when they were sent. The caller of Exchange guards them.
-	waited []gossip.Intent
+	waited []gossip.Decision
 	sentAt time.Time
 }
 
@@ -59,10 +59,10 @@ func (d *decisions) Exchange() error {
 		d.settle(pending)
 		return nil
 	}
-	var unsent []gossip.Intent
+	var unsent []gossip.Decision
 	var problems []error
 	for _, i := range d.toSend(pending, time.Now()) {
-		if _, err := d.gossip.Intend(i); err != nil {
+		if _, err := d.gossip.Decide(i); err != nil {
 			unsent = append(unsent, i)
 			problems = append(problems, err)
 		}
@@ -77,7 +77,7 @@ func (d *decisions) Exchange() error {
 
 // toSend returns the decisions to send now, in order. Those that had waited are sent again if a peer's concurrent
 // revocation has shortened them.
-func (d *decisions) toSend(pending []gossip.Intent, now time.Time) []gossip.Intent {
+func (d *decisions) toSend(pending []gossip.Decision, now time.Time) []gossip.Decision {
 	first := d.sentAt.IsZero()
 	if first {
 		d.sentAt = now
@@ -93,8 +93,8 @@ func (d *decisions) toSend(pending []gossip.Intent, now time.Time) []gossip.Inte
 		d.waited = send
 		return send
 	}
-	d.waited = slices.DeleteFunc(d.waited, func(old gossip.Intent) bool { // an operator has changed it since
-		return slices.ContainsFunc(pending, func(i gossip.Intent) bool { return i.Target == old.Target })
+	d.waited = slices.DeleteFunc(d.waited, func(old gossip.Decision) bool { // an operator has changed it since
+		return slices.ContainsFunc(pending, func(i gossip.Decision) bool { return i.Target == old.Target })
 	})
 	return append(send, decision.Shortened(d.waited, peers, d.name, now)...)
 }
@@ -106,7 +106,7 @@ func (d *decisions) Follow() {
 	}
 }
 
-func (d *decisions) settle(pending []gossip.Intent) {
+func (d *decisions) settle(pending []gossip.Decision) {
 	if err := d.gossip.Import(d.store.TakeRestored()); err != nil {
 		d.log.Warn("cannot send some revocations of a backup to peers", zap.Error(err))
 	}

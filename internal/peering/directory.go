@@ -25,7 +25,7 @@ type directory struct {
 	event  func(admin.Event)
 
 	services atomic.Pointer[map[string]string] // this host's URLs, by listener
-	removals atomic.Pointer[[]gossip.Intent]   // those in effect, the latest first
+	removals atomic.Pointer[[]gossip.Decision] // those in effect, the latest first
 
 	// Only gossip's hooks change these, and the hooks run one at a time.
 	live   atomic.Pointer[livePeers] // never nil

@@ -98,7 +98,7 @@ func (n *network) host(name string, first ...func(*decision.Store) error) *host 
 		Decided: h.exchange,
 		Effect:  func(decision.Target) decision.Effect { return decision.Effect{Ended: 2, Used: true} },
 		Granted: func(request string) bool { return request == "known" },
-		Self:    func() gossip.Particulars { return gossip.Particulars{Version: "v0-" + name, Started: time.Now()} },
+		Self:    func() gossip.NodeInfo { return gossip.NodeInfo{Version: "v0-" + name, Started: time.Now()} },
 		Load:    func() gossip.Load { return gossip.Load{InFlight: 3, Streams: 2} },
 		Admin:   func() net.Addr { return nil },
 	})

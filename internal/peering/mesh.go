@@ -47,7 +47,7 @@ type Options struct {
 	Listen gossip.Listen
 
 	// Self returns this host's metadata, without its load and addresses.
-	Self func() gossip.Particulars
+	Self func() gossip.NodeInfo
 	// Load returns the number of requests and streams in flight on this host.
 	Load func() gossip.Load
 	// Admin returns the address of this host's admin server; nil if that is off.
@@ -83,11 +83,11 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 			m.observations.onObservation(seen)
 			m.directory.publish(m.directory.live.Load().peers) // closes the channel from Peers
 		},
-		OnIntent: func(i gossip.Intent) { m.decisions.onIntent(i) },
-		OnJoin:   func() { m.decisions.onJoin() },
-		OnPeer:   func(p gossip.Peer) { m.directory.onPeer(p) },
-		OnMoves:  o.Moved,
-		Added:    o.addedNodes,
+		OnDecision: func(i gossip.Decision) { m.decisions.onDecision(i) },
+		OnJoin:     func() { m.decisions.onJoin() },
+		OnPeer:     func(p gossip.Peer) { m.directory.onPeer(p) },
+		OnMoves:    o.Moved,
+		Added:      o.addedNodes,
 	})
 	if err != nil {
 		return nil, withSubject(err)
@@ -101,7 +101,7 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 		gossip: g, name: name, log: o.Log, pulse: o.Pulse, store: o.Decisions,
 		decided: o.Decided, effect: o.Effect, granted: o.Granted,
 		settled: m.directory.noteRemovals, configured: m.observations.known.Load,
-		due: make(chan struct{}, 1), unconfirmed: make(chan gossip.Intent, maxUnconfirmed),
+		due: make(chan struct{}, 1), unconfirmed: make(chan gossip.Decision, maxUnconfirmed),
 		applied: make(chan confirmation, maxUnconfirmed),
 	}
 	if err := g.Import(m.store.Snapshot().Mesh); err != nil {

@@ -44,15 +44,15 @@ func TestDecisionsReachTheOtherHosts(t *testing.T) {
 func TestAGrantOfARevokedClientEndsOnAllHosts(t *testing.T) {
 	n := newNetwork(t)
 	a, b := n.host("a"), n.host("b")
-	knows := func(h *host, kind gossip.IntentKind, on bool) func() bool {
+	knows := func(h *host, kind gossip.DecisionKind, on bool) func() bool {
 		return func() bool {
-			return slices.ContainsFunc(h.store.Snapshot().Mesh, func(i gossip.Intent) bool { return i.Kind == kind && i.On == on })
+			return slices.ContainsFunc(h.store.Snapshot().Mesh, func(i gossip.Decision) bool { return i.Kind == kind && i.On == on })
 		}
 	}
 	a.decide(func() error { return a.store.Revoke("alice", time.Time{}, "stolen") })
 	b.await("the revocation", knows(b, gossip.Revoke, true))
 	b.decide(func() error {
-		b.store.Request(gossip.Intent{
+		b.store.Request(gossip.Decision{
 			Kind: gossip.Grant, Target: gossip.GrantID("alice", "prod", "all"), Name: "alice", On: true,
 			Request: "1", At: time.Now(), Until: time.Now().Add(time.Hour),
 		})

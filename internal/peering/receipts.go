@@ -20,9 +20,9 @@ const (
 	maxUnconfirmed = 64
 )
 
-// onIntent schedules the application of a peer's decision, and queues a receipt if an operator may
+// onDecision schedules the application of a peer's decision, and queues a receipt if an operator may
 // be waiting for one.
-func (d *decisions) onIntent(i gossip.Intent) {
+func (d *decisions) onDecision(i gossip.Decision) {
 	byClient := i.Kind == gossip.Grant && i.Wanted != 0 && i.ApprovedBy == ""
 	if !byClient && i.By != d.name {
 		select {
@@ -35,7 +35,7 @@ func (d *decisions) onIntent(i gossip.Intent) {
 
 // confirmation is a peer's decision, and the receipt that describes its local effect.
 type confirmation struct {
-	decision gossip.Intent
+	decision gossip.Decision
 	receipt  gossip.Receipt
 	applied  time.Time
 }
@@ -77,12 +77,12 @@ func (d *decisions) saved(ctx context.Context, applied time.Time) bool {
 }
 
 // forgets reports whether a restart would restore access, because there is no state file.
-func (d *decisions) forgets(i gossip.Intent) bool {
+func (d *decisions) forgets(i gossip.Decision) bool {
 	return i.Kind == gossip.Revoke && i.On && !d.store.HasFile()
 }
 
 // receipt describes the local effect of a decision.
-func (d *decisions) receipt(i gossip.Intent, now time.Time) (r gossip.Receipt) {
+func (d *decisions) receipt(i gossip.Decision, now time.Time) (r gossip.Receipt) {
 	early := i.Kind == gossip.Grant && i.At.Sub(now) > decision.MaxSkew
 	switch {
 	case i.On && (early || i.Expired(now)):
@@ -106,7 +106,7 @@ func (d *decisions) receipt(i gossip.Intent, now time.Time) (r gossip.Receipt) {
 
 // Hosts waits a moment for the peers to confirm the decision about a target that was just made
 // here, and reports what it has done on each host. It returns nil without gossip.
-func (d *decisions) Hosts(ctx context.Context, kind gossip.IntentKind, target string, here decision.Effect) *admin.Hosts {
+func (d *decisions) Hosts(ctx context.Context, kind gossip.DecisionKind, target string, here decision.Effect) *admin.Hosts {
 	if d == nil {
 		return nil
 	}

@@ -39,14 +39,14 @@ func TestPeersConfirmADrain(t *testing.T) {
 func TestAReceiptSaysWhyADecisionHasNoEffect(t *testing.T) {
 	h, now := newNetwork(t).host("a"), time.Now()
 	for name, c := range map[string]struct {
-		decision gossip.Intent
+		decision gossip.Decision
 		want     gossip.Receipt
 	}{
-		"a revocation that is over by this clock": {gossip.Intent{Kind: gossip.Revoke, On: true, Until: now.Add(-time.Minute)}, gossip.Receipt{Mistimed: true}},
-		"a grant from the future":                 {gossip.Intent{Kind: gossip.Grant, On: true, At: now.Add(10 * time.Minute)}, gossip.Receipt{Mistimed: true}},
-		"a grant that is not configured":          {gossip.Intent{Kind: gossip.Grant, On: true, Request: "other"}, gossip.Receipt{Unknown: true}},
-		"a grant in effect":                       {gossip.Intent{Kind: gossip.Grant, On: true, Request: "known"}, gossip.Receipt{}},
-		"a denial":                                {gossip.Intent{Kind: gossip.Grant}, gossip.Receipt{}},
+		"a revocation that is over by this clock": {gossip.Decision{Kind: gossip.Revoke, On: true, Until: now.Add(-time.Minute)}, gossip.Receipt{Mistimed: true}},
+		"a grant from the future":                 {gossip.Decision{Kind: gossip.Grant, On: true, At: now.Add(10 * time.Minute)}, gossip.Receipt{Mistimed: true}},
+		"a grant that is not configured":          {gossip.Decision{Kind: gossip.Grant, On: true, Request: "other"}, gossip.Receipt{Unknown: true}},
+		"a grant in effect":                       {gossip.Decision{Kind: gossip.Grant, On: true, Request: "known"}, gossip.Receipt{}},
+		"a denial":                                {gossip.Decision{Kind: gossip.Grant}, gossip.Receipt{}},
 	} {
 		if got := h.receipt(c.decision, now); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)

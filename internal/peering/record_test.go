@@ -19,12 +19,12 @@ func (h *host) addToRecord(name string, words revocable.Record) {
 // sentRecord returns the record that the host gossips.
 func (h *host) sentRecord(name string) revocable.Record {
 	sent := h.decisions.gossip.Export()
-	return sent[slices.IndexFunc(sent, func(i gossip.Intent) bool { return i.Name == name })].Covers
+	return sent[slices.IndexFunc(sent, func(i gossip.Decision) bool { return i.Name == name })].Covers
 }
 
 func TestTheRecordsThatTwoHostsFillInAtOnceAreMerged(t *testing.T) {
 	n := newNetwork(t)
-	old := saved([]gossip.Intent{unnamed("alice", true, 1)})
+	old := saved([]gossip.Decision{unnamed("alice", true, 1)})
 	fill := func(words revocable.Record) func(*decision.Store) error {
 		return func(s *decision.Store) error {
 			s.Settle(s.Snapshot().Mesh, nil, &decision.Known{Clients: map[string]string{gossip.ClientID("alice"): "alice"}})
@@ -42,12 +42,12 @@ func TestTheRecordsThatTwoHostsFillInAtOnceAreMerged(t *testing.T) {
 
 func TestARecordNeverOutranksALift(t *testing.T) {
 	n := newNetwork(t)
-	a := n.host("a", saved([]gossip.Intent{unnamed("alice", true, 1)}))
+	a := n.host("a", saved([]gossip.Decision{unnamed("alice", true, 1)}))
 	a.addToRecord("alice", "token:0000000a complete")
 	if a.sentRecord("alice") == "" {
 		t.Fatal("the record is not sent")
 	}
-	b := n.host("b", saved([]gossip.Intent{unnamed("alice", false, 2)}))
+	b := n.host("b", saved([]gossip.Decision{unnamed("alice", false, 2)}))
 	for _, h := range []*host{a, b} {
 		h.await("the lift", func() bool { return h.joined.Load() && len(h.store.Revocations()) == 0 })
 	}

@@ -40,15 +40,15 @@ func (d *directory) Remove(host string, on bool, added []Added) (done admin.Host
 		return admin.HostRemoval{Name: host, Unchanged: true}, nil
 	}
 	i.On = on
-	if i, err = d.gossip.Intend(i); err != nil {
+	if i, err = d.gossip.Decide(i); err != nil {
 		return done, err
 	}
 	return admin.HostRemoval{RemovedHost: removedHost(i), Running: running}, nil
 }
 
 // removalOf returns the removal decision for the host that an operator has named, and whether that host is
-// running. When asked to undo a removal that does not exist, it returns the zero Intent.
-func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Intent, running bool, err error) {
+// running. When asked to undo a removal that does not exist, it returns the zero Decision.
+func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Decision, running bool, err error) {
 	all, alive := d.removable(added)
 	if !on {
 		all = d.removed()
@@ -78,7 +78,7 @@ func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Int
 
 // removable returns a removal decision for each host that is not removed yet: this host, its peers, and the
 // added hosts and configured peers that were never reached. alive tells, by name, which hosts are running.
-func (d *directory) removable(added []Added) (all []gossip.Intent, alive map[string]bool) {
+func (d *directory) removable(added []Added) (all []gossip.Decision, alive map[string]bool) {
 	s := d.gossip.Snapshot()
 	alive = map[string]bool{d.name: true}
 	if !d.IsRemoved() {
@@ -126,11 +126,11 @@ func withHost(address, host string) string {
 
 // matching returns the removal whose host is named text. If there is none, it returns the removals in which
 // text matches an address or URL, either whole or as its host part.
-func matching(all []gossip.Intent, text string) []gossip.Intent {
-	if at := slices.IndexFunc(all, func(i gossip.Intent) bool { return hasName(i, text) }); at >= 0 {
+func matching(all []gossip.Decision, text string) []gossip.Decision {
+	if at := slices.IndexFunc(all, func(i gossip.Decision) bool { return hasName(i, text) }); at >= 0 {
 		return all[at : at+1]
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(i gossip.Intent) bool {
+	return slices.DeleteFunc(slices.Clone(all), func(i gossip.Decision) bool {
 		return !slices.ContainsFunc(strings.Fields(i.Addresses), func(address string) bool {
 			return address == text || strings.EqualFold(hostPart(address), text)
 		})
@@ -150,30 +150,30 @@ func hostPart(address string) string {
 
 // hasName reports whether text is the name of a removal's host. In gossip, a host that is named by an IPv6
 // address has dashes for colons.
-func hasName(i gossip.Intent, text string) bool {
+func hasName(i gossip.Decision, text string) bool {
 	return strings.EqualFold(i.Name, text) || strings.EqualFold(i.Name, strings.ReplaceAll(text, ":", "-"))
 }
 
-func namesOf(all []gossip.Intent) (names []string) {
+func namesOf(all []gossip.Decision) (names []string) {
 	for _, i := range all {
 		names = append(names, i.Name)
 	}
 	return names
 }
 
-func removedHost(i gossip.Intent) admin.RemovedHost {
+func removedHost(i gossip.Decision) admin.RemovedHost {
 	return admin.RemovedHost{Name: i.Name, URLs: hosts.Clean(strings.Fields(i.Addresses)), At: i.At, By: i.By}
 }
 
 // noteRemovals caches the active removals in decided, for readers that must not wait for a lock.
-func (d *directory) noteRemovals(decided []gossip.Intent) {
-	removals := slices.DeleteFunc(slices.Clone(decided), func(i gossip.Intent) bool { return i.Kind != gossip.Remove || !i.On })
-	slices.SortFunc(removals, func(a, b gossip.Intent) int { return cmp.Compare(b.Counter, a.Counter) })
+func (d *directory) noteRemovals(decided []gossip.Decision) {
+	removals := slices.DeleteFunc(slices.Clone(decided), func(i gossip.Decision) bool { return i.Kind != gossip.Remove || !i.On })
+	slices.SortFunc(removals, func(a, b gossip.Decision) int { return cmp.Compare(b.Counter, a.Counter) })
 	d.removals.Store(&removals)
 }
 
 // removed returns the removals that are in effect, the latest first.
-func (d *directory) removed() []gossip.Intent {
+func (d *directory) removed() []gossip.Decision {
 	if d == nil || d.removals.Load() == nil {
 		return nil
 	}
@@ -189,5 +189,5 @@ func (d *directory) ownServices() map[string]string {
 
 // IsRemoved reports whether an operator has removed this host. It takes no lock.
 func (d *directory) IsRemoved() bool {
-	return slices.ContainsFunc(d.removed(), func(i gossip.Intent) bool { return i.Name == d.name })
+	return slices.ContainsFunc(d.removed(), func(i gossip.Decision) bool { return i.Name == d.name })
 }

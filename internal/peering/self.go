@@ -17,7 +17,7 @@ import (
 type description struct {
 	gossip *gossip.Mesh
 	pulse  stall.Subject
-	self   func() gossip.Particulars
+	self   func() gossip.NodeInfo
 	load   func() gossip.Load
 	admin  func() net.Addr
 

@@ -13,7 +13,7 @@ import (
 )
 
 // saved returns what gives a host the state of an earlier release, which knew some clients.
-func saved(decided []gossip.Intent, clients ...string) func(*decision.Store) error {
+func saved(decided []gossip.Decision, clients ...string) func(*decision.Store) error {
 	k := &decision.Known{Clients: map[string]string{}}
 	for _, name := range clients {
 		k.Clients[gossip.ClientID(name)] = name
@@ -24,16 +24,16 @@ func saved(decided []gossip.Intent, clients ...string) func(*decision.Store) err
 	}
 }
 
-func unnamed(client string, on bool, counter uint64) gossip.Intent {
-	return gossip.Intent{
+func unnamed(client string, on bool, counter uint64) gossip.Decision {
+	return gossip.Decision{
 		Kind: gossip.Revoke, Target: gossip.ClientID(client), On: on, Counter: counter,
 		By: "old", At: time.Now().Add(-time.Hour).Truncate(time.Millisecond).UTC(), Reason: "has left",
 	}
 }
 
-func (h *host) decisionAbout(client string) (i gossip.Intent) {
+func (h *host) decisionAbout(client string) (i gossip.Decision) {
 	all := h.store.Snapshot().Mesh
-	if at := slices.IndexFunc(all, func(i gossip.Intent) bool { return i.Target == gossip.ClientID(client) }); at >= 0 {
+	if at := slices.IndexFunc(all, func(i gossip.Decision) bool { return i.Target == gossip.ClientID(client) }); at >= 0 {
 		i = all[at]
 	}
 	return i
@@ -43,15 +43,15 @@ func TestRevocationsOfAnEarlierReleaseGetTheirNames(t *testing.T) {
 	n := newNetwork(t)
 	configured, removed, unknown := unnamed("alice", true, 1), unnamed("bob", true, 2), unnamed("carol", true, 3)
 	stale, lift := unnamed("dave", true, 4), unnamed("dave", false, 5)
-	b := n.host("b", saved([]gossip.Intent{removed, unknown, lift}))
-	a := n.host("a", saved([]gossip.Intent{configured, removed, unknown, stale}, "bob", "dave"))
+	b := n.host("b", saved([]gossip.Decision{removed, unknown, lift}))
+	a := n.host("a", saved([]gossip.Decision{configured, removed, unknown, stale}, "bob", "dave"))
 
 	configured.Name, removed.Name = "alice", "bob"
 	for _, h := range []*host{a, b} {
 		h.await("the names and the lift", func() bool {
 			return h.decisionAbout("alice").Name != "" && h.decisionAbout("bob").Name != "" && !h.decisionAbout("dave").On
 		})
-		for client, want := range map[string]gossip.Intent{"alice": configured, "bob": removed, "carol": unknown, "dave": lift} {
+		for client, want := range map[string]gossip.Decision{"alice": configured, "bob": removed, "carol": unknown, "dave": lift} {
 			if diff := cmp.Diff(want, h.decisionAbout(client)); diff != "" {
 				t.Errorf("%s on %s (-want +got):\n%s", client, h.Name(), diff)
 			}

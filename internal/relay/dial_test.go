@@ -46,11 +46,11 @@ func TestPeersThatGiveNoConnection(t *testing.T) {
 		"it is silent":                  {serveEach(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }), "deadline exceeded", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			patience := time.Minute
+			waitLimit := time.Minute
 			if tc.slow {
-				patience = 200 * time.Millisecond
+				waitLimit = 200 * time.Millisecond
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 			defer cancel()
 			_, err := caller.Dial(ctx, Peer{"peer", tc.address}, "prod", "a:6443")
 			if err == nil || !strings.Contains(err.Error(), tc.want) || errors.Is(err, context.DeadlineExceeded) != tc.slow {

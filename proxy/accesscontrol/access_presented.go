@@ -14,7 +14,7 @@ const maxPresented = 16
 // rememberCredentials records the names of a request's credentials, and the other names that they map
 // to.
 func (s *Seen) rememberCredentials(i *identify.Identity, d *identify.Directory) {
-	names := append(i.Names(d), i.Evidence()...)
+	names := append(i.Names(d), i.CredentialNames()...)
 	for {
 		before := s.presented.Load()
 		var all []string

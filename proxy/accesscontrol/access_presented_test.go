@@ -29,7 +29,7 @@ func TestCredentialsAreRememberedOnlyForAClientThatCanRequestAGrant(t *testing.T
 			a.Clients["dev"].OnRequest = map[string][]*Grant{"staging": {{}}}
 		}
 		_, r := admitDev(t, a)
-		token := r.Caller.Identity.Evidence()[0]
+		token := r.Caller.Identity.CredentialNames()[0]
 		if got := a.Presented("dev"); slices.Contains(got, token) != canRequest {
 			t.Errorf("can request a grant: %t: %q are remembered of a request with %q", canRequest, got, token)
 		}

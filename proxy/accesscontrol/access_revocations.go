@@ -20,7 +20,7 @@ func Revocations(a *Access, i *identify.Identity, now time.Time) []string {
 		return nil
 	}
 	names := a.withEarlierNames(append(i.Names(a.Directory), i.Client))
-	names = slices.Concat(names, slices.DeleteFunc(i.Evidence(), a.RevokedPeople.SparesNumber), a.RevokedPeople.Of(i))
+	names = slices.Concat(names, slices.DeleteFunc(i.CredentialNames(), a.RevokedPeople.SparesNumber), a.RevokedPeople.Of(i))
 	names = slices.DeleteFunc(names, func(name string) bool { return !a.revokedName(name, now) })
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -53,7 +53,7 @@ func (a *Access) isOrWasRevokedName(name string, now time.Time) bool {
 
 // replaced reports whether an identity has presented a certificate of [Access.Replaced].
 func (a *Access) replaced(i *identify.Identity) bool {
-	return len(a.Replaced) > 0 && slices.ContainsFunc(i.Evidence(), func(name string) bool { return a.Replaced[name] })
+	return len(a.Replaced) > 0 && slices.ContainsFunc(i.CredentialNames(), func(name string) bool { return a.Replaced[name] })
 }
 
 func (a *Access) revoked(i *identify.Identity, now time.Time) bool {

@@ -18,8 +18,8 @@ type CheckedCredentials interface {
 	CheckImpersonation(ctx context.Context, on *forward.Cluster, upstream string, as *header.As) error
 	// IsRefused reports whether the cluster is known to refuse the credential.
 	IsRefused(impersonates bool) bool
-	// Doubt requests a check.
-	Doubt()
+	// MarkSuspect requests a check.
+	MarkSuspect()
 	// Err returns an error if the credential is known to be unavailable.
 	Err() error
 	// StartFetch fetches the credential in the background, once its backoff is over.

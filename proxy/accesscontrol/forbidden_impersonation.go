@@ -38,7 +38,7 @@ func (s shared) Impersonates() bool {
 func (s shared) ForbiddenImpersonation(body []byte) *forward.Failure {
 	grant := s.Caller.Grant
 	if grant.checked() != nil {
-		grant.checked().Doubt()
+		grant.checked().MarkSuspect()
 	}
 	if _, due := s.listener.refusals.Due(grant.Credential, time.Now()); due {
 		s.listener.Log.Warn(errForbiddenImpersonation.Error()+": apply the roles that kuberelay rbac prints",

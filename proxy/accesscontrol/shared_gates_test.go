@@ -177,7 +177,7 @@ func requestAt(t *testing.T, h *proxy.Handler, token string) *httptest.ResponseR
 
 // The handler may still be the one from before a reload. It must not accept evidence
 // that the new generation does not accept at its listener.
-func TestAReloadChangesTheAcceptedEvidenceAtOnce(t *testing.T) {
+func TestAReloadChangesTheAcceptedCredentialsAtOnce(t *testing.T) {
 	var current atomic.Pointer[accesscontrol.Access]
 	var with withheld
 	current.Store(accessFor(t, &with, func(a *accesscontrol.Access, _ *accesscontrol.Grant) {

@@ -96,13 +96,13 @@ func TestSharedPagesOfPodsCannotAct(t *testing.T) {
 		"a GET":                                   {"GET", named},
 	} {
 		mark := strings.ReplaceAll(name, " ", "-")
-		for listener, evidence := range map[string]string{"uid": "", "proxy": testdaemon.Bearer(testdaemon.AliceToken), "tls": testdaemon.Bearer(testdaemon.AliceToken)} {
+		for listener, credential := range map[string]string{"uid": "", "proxy": testdaemon.Bearer(testdaemon.AliceToken), "tls": testdaemon.Bearer(testdaemon.AliceToken)} {
 			headers := c.headers
 			if listener == "tls" {
 				headers = strings.ReplaceAll(headers, "Origin: http:", "Origin: https:")
 			}
 			w := r.Connect(listener)
-			w.Send(testdaemon.Lines(c.method + " " + testdaemon.PodExec + "?command=id HTTP/1.1\n" + testdaemon.MarkHeader + ": " + mark + headers + evidence))
+			w.Send(testdaemon.Lines(c.method + " " + testdaemon.PodExec + "?command=id HTTP/1.1\n" + testdaemon.MarkHeader + ": " + mark + headers + credential))
 			if got := w.Receive(c.method); got.Code != 403 || !strings.Contains(got.Body, "CrossSite") {
 				t.Errorf("%s, %s: answer %d %s, want 403", listener, name, got.Code, got.Body)
 			}

@@ -45,7 +45,7 @@ func (a Account) breakerOutcome(u *upstream.Upstream, o outcome) balancer.Outcom
 // requests of other clients. Call it before breakerOutcome, which records the failure.
 func (a Account) deferToProbe(u *upstream.Upstream, o outcome) outcome {
 	if (o == outcomeReset || o == outcomeTimeout) && a.Client != nil && u.FailedLast(*a.Client) {
-		o.observe = ObserveDoubt
+		o.observe = ObserveSuspect
 	}
 	return o
 }

@@ -130,7 +130,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	} else if asked := x.clientTimeout(); asked > defaultServerTimeout {
 		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
-	out.request.Impatient = x.downstreamAttempt().Others
+	out.request.FailFast = x.downstreamAttempt().Others
 	out.request.Shareable = out.injected && !x.expectsRefusal(u)
 	out.request.Movable = x.Target.Verb == "watch" && !x.MayBeAggregated()
 	out.request.Client = x.Account.Key

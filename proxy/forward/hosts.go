@@ -21,18 +21,18 @@ import (
 // The outcomes of responses that a host generates itself.
 var (
 	outcomeHostUnprocessed = outcome{
-		label: "unprocessed", breaker: balancer.Neutral, observe: ObserveDoubt, retry: retryAll, free: true,
+		label: "unprocessed", breaker: balancer.Neutral, observe: ObserveSuspect, retry: retryAll, free: true,
 	}
 	// The host has already held the request, because no other host was left. Holding it here too
 	// would double the wait.
 	outcomeHostHeld = outcome{
-		label: "unprocessed", breaker: balancer.Neutral, observe: ObserveDoubt, retry: retryAll, free: true,
+		label: "unprocessed", breaker: balancer.Neutral, observe: ObserveSuspect, retry: retryAll, free: true,
 		held: true,
 	}
 	// A host that is cut off fails all its requests at once. No retry budget is large enough for
 	// that, so these retries are free.
 	outcomeHostBadGateway = outcome{
-		label: "unavailable", breaker: balancer.Neutral, observe: ObserveDoubt, retry: retrySafe, free: true,
+		label: "unavailable", breaker: balancer.Neutral, observe: ObserveSuspect, retry: retrySafe, free: true,
 		failover: true,
 	}
 )
@@ -139,7 +139,7 @@ func (c *Cluster) Revoked() *flight.EndedError {
 		return nil
 	}
 	if f := c.Hooks.Observe; f != nil {
-		f(id, ObserveDoubt, nil) // a probe finds out when the revocation is lifted
+		f(id, ObserveSuspect, nil) // a probe finds out when the revocation is lifted
 	}
 	return revokedBy(id)
 }

@@ -30,7 +30,7 @@ const (
 	ObserveTimeout                  // no response in time
 	ObserveShuttingDown             // the upstream says that it is shutting down
 	ObserveCertificate              // the upstream's certificate does not verify
-	ObserveDoubt                    // a request failed, perhaps because of its client; only a probe can tell
+	ObserveSuspect                  // a request failed, perhaps because of its client; only a probe can tell
 	ObserveAlive                    // the upstream responded, but could have done so without etcd
 )
 
@@ -78,7 +78,7 @@ var (
 	// The same, unless a backend has sent the response. Neither has processed the request, but only a probe
 	// can tell which it was.
 	outcomeUnconfirmedRestart = outcome{
-		label: "shutting_down", breaker: balancer.Neutral, observe: ObserveDoubt, retry: retryAll, free: true,
+		label: "shutting_down", breaker: balancer.Neutral, observe: ObserveSuspect, retry: retryAll, free: true,
 	}
 	// Either the API server or an aggregated API server is shutting down. The request gets a single
 	// retry, which may reach another replica, and nothing is reported to the health checks.
@@ -118,7 +118,7 @@ var (
 	// The connection broke after the request was sent.
 	outcomeReset = outcome{label: "reset", breaker: balancer.Failure, observe: ObserveReset, retry: retrySafe}
 	// The connection broke after the client's own ?timeout=: see client_timeout.go.
-	outcomeClientTimeout = outcome{label: "reset", breaker: balancer.Neutral, observe: ObserveDoubt}
+	outcomeClientTimeout = outcome{label: "reset", breaker: balancer.Neutral, observe: ObserveSuspect}
 	// The response to another request arrived, so the connection was closed.
 	outcomeMismatched = outcome{label: "mismatched", breaker: balancer.Failure, retry: retrySafe}
 	// The response headers did not arrive in time.

@@ -11,7 +11,7 @@ type ProbeHooks struct {
 	// whether it has waited, in which case the upstream is chosen again.
 	AwaitBeforeSession func(ctx context.Context, upstream string) (waited bool)
 	// AwaitFirst waits until done returns true, all servers have been probed once, or patience is used up.
-	AwaitFirst func(ctx context.Context, patience time.Duration, done func() bool)
+	AwaitFirst func(ctx context.Context, waitLimit time.Duration, done func() bool)
 }
 
 // SetProbeHooks sets a cluster's hooks. Call it before the first request.

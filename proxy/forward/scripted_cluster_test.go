@@ -96,7 +96,7 @@ func (c *scriptedCluster) addServer(t *testing.T, id string) {
 			go c.serveConnection(id, far)
 			return near, nil
 		},
-		Vouch: func(context.Context, net.Addr, time.Time) error {
+		VerifyConn: func(context.Context, net.Addr, time.Time) error {
 			c.verified.Store(true)
 			return nil
 		},

@@ -40,9 +40,9 @@ func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
 	return f, time.Now().Before(f.Until)
 }
 
-// weighEvidence may mark a server after a rescue or a move, by a request for a path. It returns
+// considerMark may mark a server after a rescue or a move, by a request for a path. It returns
 // [Actions.ManyLeft]. t.mu is held.
-func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, now time.Time) (manyLeft bool) {
+func (t *Table) considerMark(r Request, path string, do Actions, rescues int, now time.Time) (manyLeft bool) {
 	rescued := do.Rescued && rescues >= rescuesToConfirm
 	moved := do.Move && do.refutedBy(path)
 	if !moved && !rescued {

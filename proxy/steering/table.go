@@ -118,7 +118,7 @@ func (t *Table) End(r Request, result Result) (do Actions) {
 		delete(t.marks, result.Upstream)
 	}
 	rescues := max(do.rescues, h.verdicts[do.Upstream].rescues)
-	do.ManyLeft = t.weighEvidence(r, result.Path, do, rescues, now)
+	do.ManyLeft = t.considerMark(r, result.Path, do, rescues, now)
 	return do
 }
 

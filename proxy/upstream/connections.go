@@ -27,8 +27,8 @@ type Connections struct {
 // newConnections returns a set without connections.
 func (u *Upstream) newConnections(o *Options, tlsConfig *tls.Config) *Connections {
 	return &Connections{transport: httpclient.New(httpclient.Options{
-		Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Evidence: o.Evidence,
-		VerifyWrite: o.Vouch,
+		Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, HealthData: o.HealthData,
+		VerifyWrite: o.VerifyConn,
 		// Users set this variable of client-go behind proxies that break HTTP/2.
 		HTTP2: os.Getenv("DISABLE_HTTP2") == "",
 		// At a server that limits connections, idle ones must not keep others out.

@@ -26,7 +26,7 @@ func TestRequestsGoOnWhenNoNewConnectionCanBeMade(t *testing.T) {
 	var failing, alternative atomic.Bool
 	u := New(Options{
 		URL: address, TLS: &tls.Config{RootCAs: roots},
-		Evidence: func() silence.Evidence { return silence.Evidence{Direct: true, Alternative: alternative.Load()} },
+		HealthData: func() silence.HealthData { return silence.HealthData{Direct: true, Alternative: alternative.Load()} },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			if failing.Load() {
 				return nil, errors.New("no such host")
@@ -53,7 +53,7 @@ func TestRequestsGoOnWhenNoNewConnectionCanBeMade(t *testing.T) {
 	if got := send(u.Own().Follow, "GET", ""); got != "HTTP/2.0 GET " {
 		t.Fatalf("a followed log: %s", got)
 	}
-	for since := time.Now(); !u.Heard(since); runtime.Gosched() { // the server answers the ping
+	for since := time.Now(); !u.ReceivedSince(since); runtime.Gosched() { // the server answers the ping
 		u.Own().Keep()
 	}
 	failing.Store(true)

@@ -48,7 +48,7 @@ func withOneWatch(t *testing.T) *Upstream {
 	var dialed atomic.Bool
 	u := New(Options{
 		URL: address, TLS: &tls.Config{RootCAs: roots},
-		Evidence: func() silence.Evidence { return silence.Evidence{Direct: true} },
+		HealthData: func() silence.HealthData { return silence.HealthData{Direct: true} },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			if dialed.Swap(true) {
 				return nil, errNoFurtherConnection

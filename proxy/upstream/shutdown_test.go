@@ -41,7 +41,7 @@ func TestAWriteDoesNotTakeAConnectionFromBeforeTheShutdown(t *testing.T) {
 	var dials atomic.Int32
 	u := New(Options{
 		URL: address, TLS: &tls.Config{RootCAs: roots},
-		Evidence: func() silence.Evidence { return silence.Evidence{Woken: true} }, // a read does not wait for its dial
+		HealthData: func() silence.HealthData { return silence.HealthData{Woken: true} }, // a read does not wait for its dial
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			n := dials.Add(1)
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)

@@ -25,11 +25,11 @@ func TestAWatchThatNobodyReadsIsBounded(t *testing.T) {
 		}
 		control, event, n := http.NewResponseController(w), make([]byte, 4<<10), 0
 		for {
-			patience := time.Minute
+			waitLimit := time.Minute
 			if n >= 6<<20 { // from here on, a write may block for good
-				patience = time.Second
+				waitLimit = time.Second
 			}
-			err := control.SetWriteDeadline(time.Now().Add(patience))
+			err := control.SetWriteDeadline(time.Now().Add(waitLimit))
 			if err == nil {
 				_, err = w.Write(event)
 			}

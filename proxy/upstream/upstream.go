@@ -38,16 +38,16 @@ type Options struct {
 	// Dial opens TCP connections, through a proxy where one is configured.
 	// Required.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Vouch verifies the cluster identity of a connection, given its address and the time when it was opened.
-	// A write or an upgrade uses the connection only if Vouch returns nil. Vouch may block. A nil Vouch
+	// VerifyConn verifies the cluster identity of a connection, given its address and the time when it was opened.
+	// A write or an upgrade uses the connection only if VerifyConn returns nil. VerifyConn may block. A nil VerifyConn
 	// allows every connection.
-	Vouch func(ctx context.Context, remote net.Addr, opened time.Time) error
+	VerifyConn func(ctx context.Context, remote net.Addr, opened time.Time) error
 	// MaxDials limits how many HTTP/1.1 connections are being opened at the same time. Zero means
 	// no limit.
 	MaxDials int
-	// Evidence is what the health checks know about the server. It decides how long requests wait while the
+	// HealthData is what the health checks know about the server. It decides how long requests wait while the
 	// server is unresponsive. If it is nil, [Upstream.SetPatient] decides.
-	Evidence silence.Source
+	HealthData silence.Source
 }
 
 // Upstream is one API server and the connections to it. It keeps separate connections for the
@@ -102,8 +102,8 @@ func New(o Options) *Upstream {
 		reconnects: make(chan struct{}, maxReconnects),
 		turns:      clientTurns{byClient: map[string]*clientTurn{}},
 	}
-	if o.Evidence == nil {
-		o.Evidence = func() silence.Evidence { return silence.Evidence{Alternative: !u.patient.Load()} }
+	if o.HealthData == nil {
+		o.HealthData = func() silence.HealthData { return silence.HealthData{Alternative: !u.patient.Load()} }
 	}
 	u.open = func(c *tls.Certificate) *Connections { return u.newConnections(&o, withCertificate(o.TLS, c)) }
 	u.own = u.newConnections(&o, o.TLS)
@@ -112,9 +112,9 @@ func New(o Options) *Upstream {
 }
 
 // SetPatient gives TLS handshakes 10 s instead of 3 s, for a server that has no alternative.
-// It has no effect if there is [Options.Evidence].
+// It has no effect if there is [Options.HealthData].
 //
-// Deprecated: Set [Options.Evidence], which adapts the timeouts to the server's health.
+// Deprecated: Set [Options.HealthData], which adapts the timeouts to the server's health.
 func (u *Upstream) SetPatient(on bool) { u.patient.Store(on) }
 
 // withCertificate returns a copy of base with the given client certificate in place of its own. It
@@ -189,9 +189,9 @@ func (u *Upstream) Connected() (open bool) {
 	return open
 }
 
-// Heard reports whether an HTTP/2 connection has received anything after a time. If not, the server
+// ReceivedSince reports whether an HTTP/2 connection has received anything after a time. If not, the server
 // gets a ping, so that a later call can tell.
-func (u *Upstream) Heard(since time.Time) (received bool) {
+func (u *Upstream) ReceivedSince(since time.Time) (received bool) {
 	u.each(false, func(t *httpclient.Transport) { received = received || t.Ping(since) })
 	return received
 }

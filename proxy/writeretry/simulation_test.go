@@ -210,11 +210,11 @@ func TestEveryLostWriteIsRepeatedOnce(t *testing.T) {
 func TestALostWriteWaitsForAServer(t *testing.T) {
 	const s, never = time.Second, time.Hour
 	for name, test := range map[string]struct {
-		method            string
-		outages           []time.Duration // after each request that has arrived
-		latency, patience time.Duration
-		code              int
-		took              time.Duration // at most
+		method             string
+		outages            []time.Duration // after each request that has arrived
+		latency, waitLimit time.Duration
+		code               int
+		took               time.Duration // at most
 	}{
 		"an update":                  {"PUT", []time.Duration{20 * s}, 0, never, 200, 30 * s},
 		"a DELETE, which reads":      {"DELETE", []time.Duration{20 * s}, 0, never, 200, 30 * s},
@@ -230,7 +230,7 @@ func TestALostWriteWaitsForAServer(t *testing.T) {
 				cluster.object = &metav1.ObjectMeta{Name: "a"}
 			}
 			c := testdaemon.ClusterOf(t, cluster.dial, "a.test:80")
-			ctx, cancel := context.WithTimeout(t.Context(), test.patience)
+			ctx, cancel := context.WithTimeout(t.Context(), test.waitLimit)
 			defer cancel()
 			began := time.Now()
 			if code := write(ctx, c, true, test.method); code != test.code || time.Since(began) > test.took || cluster.writes > 2 {
@@ -261,7 +261,7 @@ func TestALostWriteWaitsInALongOutage(t *testing.T) {
 func TestNoRetryReachesAnotherCluster(t *testing.T) {
 	for name, options := range map[string]upstream.Options{
 		"the kubeconfig was switched": {Origin: "other"},
-		"the address is not verified": {Vouch: func(context.Context, net.Addr, time.Time) error { return errors.New("no UID") }},
+		"the address is not verified": {VerifyConn: func(context.Context, net.Addr, time.Time) error { return errors.New("no UID") }},
 	} {
 		for _, method := range []string{"PUT", "DELETE"} {
 			synctest.Test(t, func(t *testing.T) {

@@ -41,7 +41,7 @@ func TestAddsNoRequests(t *testing.T) {
 	}
 	theirs.url = "http://" + startKubectlProxy(t, theirs.kubeconfig)
 	r := startRelay(t, "--kubeconfig="+ours.kubeconfig)
-	r.awaitAllReady([]string{address}, patience)
+	r.awaitAllReady([]string{address}, waitLimit)
 	ours.url = r.URL
 
 	// during sends a round of requests while a fault lasts, and checks that the fault has held them up.
@@ -74,7 +74,7 @@ func TestAddsNoRequests(t *testing.T) {
 		during(t, server.Stop, server.Cont, 12*time.Second, 64)
 		both.round(ctx, 64)()
 		ours.expectNoFailure(t)
-		r.awaitAllReady([]string{address}, patience)
+		r.awaitAllReady([]string{address}, waitLimit)
 	})
 	both.phase(ctx, t, "throttling", func(t *testing.T) {
 		oneSeat(t, "system:serviceaccounts")

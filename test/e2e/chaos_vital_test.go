@@ -134,7 +134,7 @@ const gaugeSlack = 12
 func (c *chaos) awaitCalm(before map[string]float64) {
 	idle, within := 0.0, calmWithin
 	if chaosTime(c.t) == 0 {
-		idle, within = 2*chaosClients, patience
+		idle, within = 2*chaosClients, waitLimit
 	}
 	var current map[string]float64
 	for end := time.Now().Add(within); time.Now().Before(end); pause(c.t.Context(), 200*time.Millisecond) {

@@ -94,7 +94,7 @@ func TestLikeKubectlProxy(t *testing.T) {
 	for who, kubeconfig := range map[string]string{"administrator": cluster.Kubeconfig(), "one namespace": n.kubeconfig} {
 		t.Run(who, func(t *testing.T) {
 			r := startRelay(t, "--kubeconfig="+kubeconfig, serversFlag())
-			r.awaitAllReady(serverIDs(), patience)
+			r.awaitAllReady(serverIDs(), waitLimit)
 			proxies := []string{"http://" + startKubectlProxy(t, kubeconfig), r.URL}
 			answers := make([][2]string, len(comparedRequests))
 			var all sync.WaitGroup // at once, since each watch takes a second

@@ -29,7 +29,7 @@ func TestEveryBodyGetsTheAnswerThatCameBeforeItsEnd(t *testing.T) {
 	alice := people(t, "alice")[0]
 	serve := startServe(t, setup{clients: []string{alice.client("all")}})
 	proxy := startRelay(t, "--kubeconfig="+cluster.UserKubeconfig("alice", 0))
-	proxy.awaitAllReady(serverIDs(), patience)
+	proxy.awaitAllReady(serverIDs(), waitLimit)
 	reference := startKubectlProxy(t, cluster.UserKubeconfig("alice", 0))
 
 	var all sync.WaitGroup
@@ -136,7 +136,7 @@ func (u *uploads) connection(end time.Time, writeFirst bool) error {
 	defer c.Close()
 	answers := bufio.NewReader(c)
 	for more := true; more; more = time.Now().Before(end) {
-		if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := c.SetDeadline(time.Now().Add(waitLimit)); err != nil {
 			return err
 		}
 		written := make(chan error, 1)

@@ -103,7 +103,7 @@ func (r *relay) count(metric, labels string) (sum float64) {
 // server must have at least n. On a busy machine, a client may have moved between two streams.
 func (r *relay) busiest(n int) (s *lab.Server) {
 	r.t.Helper()
-	r.await("streams at a server", patience, func(all map[string]upstream) bool {
+	r.await("streams at a server", waitLimit, func(all map[string]upstream) bool {
 		s = slices.MaxFunc(cluster.Servers, func(a, b *lab.Server) int { return all[a.Address()].Streams - all[b.Address()].Streams })
 		return all[s.Address()].Streams >= sized(1, n)
 	})
@@ -138,7 +138,7 @@ func TestKill(t *testing.T) {
 	l, finish := startLoad(t, r, loadRate)
 	check(t, victim.Kill())
 	l.struck = time.Now()
-	measured(t, "DOWN", r.awaitState(victim.Address(), "DOWN", patience), 3*time.Second)
+	measured(t, "DOWN", r.awaitState(victim.Address(), "DOWN", waitLimit), 3*time.Second)
 	finish()
 	l.checkReads(t)
 	l.checkCreates(t)
@@ -160,7 +160,7 @@ func TestHang(t *testing.T) {
 			l, finish := startLoad(t, r, loadRate)
 			check(t, fault.begin(victim))
 			l.struck = time.Now()
-			measured(t, "DOWN", r.awaitState(victim.Address(), "DOWN", patience), 10*time.Second)
+			measured(t, "DOWN", r.awaitState(victim.Address(), "DOWN", waitLimit), 10*time.Second)
 			r.await("connections to the server cut", 10*time.Second, func(all map[string]upstream) bool {
 				return all[victim.Address()].Streams == 0 && all[victim.Address()].InFlight == 0
 			})
@@ -255,7 +255,7 @@ func TestAllDown(t *testing.T) {
 	kubectl.Go(get)
 	five := time.NewTimer(5*time.Second - time.Since(begun))
 	<-five.C
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitLimit)
 	defer cancel()
 	var starts sync.WaitGroup
 	for _, s := range cluster.Servers {
@@ -270,7 +270,7 @@ func TestAllDown(t *testing.T) {
 	// kubectl retries ten times, a second apart. On a busy machine, the servers' start can take longer.
 	if err != nil && took > 10*time.Second && !longRun {
 		t.Logf("kubectl has used up its retries: %v", err)
-		r.awaitAllReady(serverIDs(), patience)
+		r.awaitAllReady(serverIDs(), waitLimit)
 		get()
 	}
 	if err != nil || strings.TrimSpace(out) != "namespace/default" {

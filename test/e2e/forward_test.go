@@ -23,14 +23,14 @@ type probe struct {
 }
 
 func echoOnce(address string) error {
-	conn, err := net.DialTimeout("tcp", address, patience)
+	conn, err := net.DialTimeout("tcp", address, waitLimit)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	sent := rand.Text()
 	got := make([]byte, len(sent))
-	_ = conn.SetDeadline(time.Now().Add(patience)) // fails as the write does
+	_ = conn.SetDeadline(time.Now().Add(waitLimit)) // fails as the write does
 	if _, err := io.WriteString(conn, sent); err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func TestLostKMSPlugin(t *testing.T) {
 	events := proxied.watch()
 	awaitSecrets(t, informed, "before")
 	r.control("undrain", healthy)
-	r.await("both clients at one server", patience, func(all map[string]upstream) bool {
+	r.await("both clients at one server", waitLimit, func(all map[string]upstream) bool {
 		return all[broken.Address()].Streams == 2 && all[healthy.Address()].Streams == 0
 	})
 
@@ -134,7 +134,7 @@ func newSecretClient(t *testing.T, l *lab.Lab, url string) secretClient {
 }
 
 func (c secretClient) create(name string) error {
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitLimit)
 	defer cancel()
 	secret := &corev1.Secret{Name: name}
 	_, err := c.core.Secrets("default").Create(ctx, secret, metav1.CreateOptions{})

@@ -169,7 +169,7 @@ func (r *relay) startKubectl(args ...string) *process {
 // expect reads lines until one contains the text.
 func (p *process) expect(t *testing.T, text string) {
 	t.Helper()
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(waitLimit)
 	defer limit.Stop()
 	var seen []string
 	for {
@@ -255,7 +255,7 @@ func checkPortForward(t *testing.T, r *relay, pod string) {
 	t.Helper()
 	p := r.startKubectl("port-forward", "pod/"+pod, ":7")
 	defer p.Process.Kill()
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(waitLimit)
 	defer limit.Stop()
 	var address string
 	select {
@@ -268,10 +268,10 @@ func checkPortForward(t *testing.T, r *relay, pod string) {
 	case <-limit.C:
 		t.Fatalf("port-forward says nothing; stderr %s", p.errs)
 	}
-	conn, err := net.DialTimeout("tcp", address, patience)
+	conn, err := net.DialTimeout("tcp", address, waitLimit)
 	check(t, err)
 	defer conn.Close()
-	check(t, conn.SetDeadline(time.Now().Add(patience)))
+	check(t, conn.SetDeadline(time.Now().Add(waitLimit)))
 	sent := []byte(base64.StdEncoding.EncodeToString(bytes.Repeat([]byte("bytes"), 10_000)))
 	go func() {
 		if _, err := conn.Write(sent); err != nil {

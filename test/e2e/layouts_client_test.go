@@ -67,7 +67,7 @@ var failoverLine = regexp.MustCompile(`.*"msg":"(failover between|no failover).*
 // On a busy machine, a first probe can time out, and a later line then corrects the first.
 func (c *layoutClient) checkLog() {
 	t := c.network.t
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	c.relay.log.Await(ctx, func(line string) bool { return strings.Contains(line, `"msg":"`+c.told) })
 	lines := failoverLine.FindAllString(c.relay.log.String(), -1)
@@ -126,7 +126,7 @@ func (c *layoutClient) warmUp() {
 					events, _ := os.ReadFile(c.network.Servers[0].AuditLogFile())
 					arrived = bytes.Contains(events, []byte(mark))
 				}
-				return arrived || time.Since(sent[0].start) > patience
+				return arrived || time.Since(sent[0].start) > waitLimit
 			})
 			if !arrived {
 				c.network.t.Errorf("%s: %s does not succeed at the first server: %v", c.name, method, sent[len(sent)-1])
@@ -139,7 +139,7 @@ func (c *layoutClient) warmUp() {
 // run sends requests until the network has detected the failure, and they succeed or are expected not to.
 func (c *layoutClient) run(want loss) {
 	done := func(sent []sample) bool {
-		return c.network.hasDetected() && (want == losesAll || hasRecovered(sent)) || time.Since(sent[0].start) > 2*patience
+		return c.network.hasDetected() && (want == losesAll || hasRecovered(sent)) || time.Since(sent[0].start) > 2*waitLimit
 	}
 	var both sync.WaitGroup
 	both.Go(func() { c.reads = c.series("GET", "", done) })

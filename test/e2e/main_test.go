@@ -97,7 +97,7 @@ func serverIDs() []string {
 func frontAll(t *testing.T, args ...string) *relay {
 	t.Helper()
 	r := startRelay(t, append([]string{"--kubeconfig=" + cluster.Kubeconfig()}, args...)...)
-	r.awaitAllReady(serverIDs(), patience)
+	r.awaitAllReady(serverIDs(), waitLimit)
 	return r
 }
 
@@ -105,7 +105,7 @@ func frontAll(t *testing.T, args ...string) *relay {
 func restored(t *testing.T) {
 	t.Helper()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 3*patience) // for three servers
+		ctx, cancel := context.WithTimeout(context.Background(), 3*waitLimit) // for three servers
 		defer cancel()
 		for _, s := range cluster.Servers {
 			switch s.State() {

@@ -76,7 +76,7 @@ func manage(t *testing.T, r *relay, config *rest.Config) {
 		}
 	}()
 
-	load, stop := context.WithTimeout(ctx, duration+3*patience)
+	load, stop := context.WithTimeout(ctx, duration+3*waitLimit)
 	defer stop()
 	var work sync.WaitGroup
 	work.Go(func() { m.change(load) })

@@ -17,7 +17,7 @@ func TestFailoverWithOneNamespace(t *testing.T) {
 	defer cancel()
 	n := newTenant(ctx, t)
 	r := startRelay(t, "--kubeconfig="+n.kubeconfig, serversFlag())
-	r.awaitAllReady(serverIDs(), patience)
+	r.awaitAllReady(serverIDs(), waitLimit)
 	maps := n.configMaps(ctx, t)
 	maps.watchAllWays(ctx, 20, func(int) *relay { return r })
 	// Before 1.34, only a change shows that the initial state of a watch is complete.

@@ -106,7 +106,7 @@ func (m *mesh) restartEach(holds decided, alice *person) {
 		n.launch(m.t)
 		n.refuses(alice)
 		n.awaitDecided(holds, 0)
-		n.awaitAllReady(n.setup.upstreams, patience)
+		n.awaitAllReady(n.setup.upstreams, waitLimit)
 	}
 	m.awaitWhole(20 * time.Second)
 	for _, n := range m.nodes {
@@ -156,7 +156,7 @@ func (m *mesh) takeBackWhileAway(id string, alice *person) {
 	third.launch(m.t)
 	m.awaitWhole(20 * time.Second)
 	for _, n := range m.nodes {
-		n.awaitAllReady(n.setup.upstreams, patience)
+		n.awaitAllReady(n.setup.upstreams, waitLimit)
 		n.awaitDecided(decided{}, 0)
 		n.allows(alice)
 	}
@@ -234,4 +234,4 @@ func (n *meshNode) allows(p *person) {
 }
 
 // await polls until ok returns true.
-var await = polling.Schedule{Interval: pollEvery, Timeout: patience}.UntilTrue
+var await = polling.Schedule{Interval: pollEvery, Timeout: waitLimit}.UntilTrue

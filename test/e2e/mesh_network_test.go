@@ -319,7 +319,7 @@ func ipBatch(namespace string, lines ...string) error {
 }
 
 func runIP(stdin string, args ...string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "ip", args...)
 	cmd.Stdin = strings.NewReader(stdin)

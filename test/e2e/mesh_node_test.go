@@ -77,7 +77,7 @@ func startMesh(t *testing.T, network *meshNetwork, o meshOptions) *mesh {
 		m.nodes = append(m.nodes, n)
 	}
 	for _, n := range m.nodes {
-		n.awaitAllReady(n.setup.upstreams, patience)
+		n.awaitAllReady(n.setup.upstreams, waitLimit)
 	}
 	if !o.alone {
 		m.awaitWhole(20 * time.Second)

@@ -181,7 +181,7 @@ func TestMeshIsolated(t *testing.T) {
 	}
 	await(t, "word of node-3 that it is cut off", says)
 	t.Logf("node-3 says that it is cut off after %v", time.Since(begun).Round(time.Millisecond))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	_, err := alone.log.Await(ctx, func(line string) bool {
 		return strings.Contains(line, "this host seems cut off") && !slices.ContainsFunc(m.network.servers, func(id string) bool { return !strings.Contains(line, id) })

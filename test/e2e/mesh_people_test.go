@@ -225,7 +225,7 @@ func (n *meshNode) watchAs(t *testing.T, p *member, namespace string) *openWatch
 // endsWithin fails the test unless the watch ends cleanly, and in time.
 func (w *openWatch) endsWithin(t *testing.T, what string, cause time.Time) {
 	t.Helper()
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(waitLimit)
 	defer limit.Stop()
 	for open := true; open; {
 		select {
@@ -244,7 +244,7 @@ func (w *openWatch) endsWithin(t *testing.T, what string, cause time.Time) {
 // expect reads events until one contains the text.
 func (w *openWatch) expect(t *testing.T, text string) {
 	t.Helper()
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(waitLimit)
 	defer limit.Stop()
 	for {
 		select {

@@ -21,7 +21,7 @@ func recordPackets(port uint16, during time.Duration) (payloads [][]byte) {
 	}
 	buffer := make([]byte, 1<<16)
 	// On a busy machine, the first packet may take longer.
-	for begun := time.Now(); time.Since(begun) < during || len(payloads) == 0 && time.Since(begun) < patience/2; {
+	for begun := time.Now(); time.Since(begun) < during || len(payloads) == 0 && time.Since(begun) < waitLimit/2; {
 		n, _, err := syscall.Recvfrom(socket, buffer, 0)
 		if err != nil || n < 20 {
 			continue

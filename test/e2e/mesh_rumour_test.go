@@ -30,14 +30,14 @@ func TestMeshRumour(t *testing.T) {
 
 	var after []time.Duration
 	for _, n := range with.nodes {
-		n.awaitState(id, "DOWN", patience)
+		n.awaitState(id, "DOWN", waitLimit)
 		all, err := n.upstreams()
 		check(t, err)
 		after = append(after, all[id].Since.Sub(killed))
 	}
 	t.Logf("DOWN after kill -9 on the three nodes: %v", after)
 	measured(t, "the last node followed the first", slices.Max(after)-after[0], time.Second)
-	without.nodes[0].awaitState(id, "DOWN", patience)
+	without.nodes[0].awaitState(id, "DOWN", waitLimit)
 	if !slices.ContainsFunc(without.nodes[1:], func(n *meshNode) bool {
 		all, err := n.upstreams()
 		check(t, err)

@@ -83,7 +83,7 @@ func TestPriorityLevelsTellALimitedUsersClustersApart(t *testing.T) {
 	}
 	ids := []string{prod.Servers[0].Address(), prod.Servers[1].Address()}
 	r := start(prod.Servers[0].URL(), "--servers="+prod.Servers[1].URL())
-	r.awaitAllReady(ids, patience)
+	r.awaitAllReady(ids, waitLimit)
 	if code, _, _, _ := r.request(http.MethodGet, "/api/v1/namespaces/kube-system", ""); code != http.StatusForbidden {
 		t.Fatalf("the user reads kube-system with HTTP %d, want 403", code)
 	}
@@ -133,7 +133,7 @@ func TestPriorityLevelsTellALimitedUsersClustersApart(t *testing.T) {
 			servers[0], servers[1] = servers[1], servers[0]
 		}
 		r := start(servers[0], "--servers="+servers[1])
-		r.awaitAllReady([]string{last.Address(), address}, patience)
+		r.awaitAllReady([]string{last.Address(), address}, waitLimit)
 		door.Close()
 		door, err = other.Servers[0].OpenDoor(address)
 		check(t, err)

@@ -312,10 +312,10 @@ func checkForwardEvent(t *testing.T, v *visit) {
 	var used time.Time
 	for _, port := range []string{"7", "5432"} {
 		w.expect("Forwarding from ")
-		conn, err := net.DialTimeout("tcp", w.expect(" -> "+port), patience)
+		conn, err := net.DialTimeout("tcp", w.expect(" -> "+port), waitLimit)
 		check(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
-		check(t, conn.SetDeadline(time.Now().Add(patience)))
+		check(t, conn.SetDeadline(time.Now().Add(waitLimit)))
 		sent, got := randomBytes(size), make([]byte, size)
 		go func() { _, _ = conn.Write(sent) }() // the echo will be short
 		if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, sent) {

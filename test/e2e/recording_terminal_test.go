@@ -79,7 +79,7 @@ func (w *window) press(keys string) {
 // read returns false once kubectl has closed the terminal.
 func (w *window) read() bool {
 	w.t.Helper()
-	check(w.t, w.pty.SetReadDeadline(time.Now().Add(patience)))
+	check(w.t, w.pty.SetReadDeadline(time.Now().Add(waitLimit)))
 	buffer := make([]byte, 32<<10)
 	n, err := w.pty.Read(buffer)
 	if os.IsTimeout(err) {

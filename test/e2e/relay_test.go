@@ -88,7 +88,7 @@ func (r *relay) printed(n int) string {
 // adminURL returns the address that the admin server has logged.
 func (r *relay) adminURL() string {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.t.Context(), waitLimit)
 	defer cancel()
 	line, err := r.log.Await(ctx, func(l string) bool { return strings.Contains(l, `"admin server listening"`) })
 	if err != nil {
@@ -106,7 +106,7 @@ func (r *relay) adminURL() string {
 // stop shuts the process down if it is still running, and shows its log if the
 // test failed.
 func (r *relay) stop() {
-	if err := r.process.Stop(patience); errors.Is(err, launch.ErrAborted) {
+	if err := r.process.Stop(waitLimit); errors.Is(err, launch.ErrAborted) {
 		r.t.Errorf("kuberelay: %v", err)
 	}
 	if r.t.Failed() {
@@ -124,7 +124,7 @@ type upstream struct {
 }
 
 // adminClient has a timeout, in case the process hangs.
-var adminClient = &http.Client{Timeout: patience}
+var adminClient = &http.Client{Timeout: waitLimit}
 
 func (r *relay) upstreams() (map[string]upstream, error) {
 	resp, err := cmp.Or(r.adminVia, adminClient).Get(r.Admin + "/api/v1/status")

@@ -72,9 +72,9 @@ func TestGoAwayChance(t *testing.T) {
 	// A watch keeps its connection open after a GOAWAY. A connection that has none closes at once.
 	tap := tapHTTP2(t, server[0].Address())
 	r := startRelay(t, "--kubeconfig="+kubeconfigAt(t, tap.address), "--discover-servers=false")
-	r.awaitAllReady([]string{tap.address}, patience)
+	r.awaitAllReady([]string{tap.address}, waitLimit)
 	configMaps := "/api/v1/namespaces/" + r.namespace() + "/configmaps"
-	ctx, endWatch := context.WithTimeout(t.Context(), 3*patience)
+	ctx, endWatch := context.WithTimeout(t.Context(), 3*waitLimit)
 	defer endWatch()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL+configMaps+"?watch=true", nil)
 	check(t, err)
@@ -91,7 +91,7 @@ func TestGoAwayChance(t *testing.T) {
 		}
 	}
 	awaitOpen := func(n int64) {
-		r.await(fmt.Sprint(n, " open HTTP/2 connections"), patience, func(map[string]upstream) bool {
+		r.await(fmt.Sprint(n, " open HTTP/2 connections"), waitLimit, func(map[string]upstream) bool {
 			_, _, _, err := r.request("DELETE", configMaps+"/none", "") // a write needs a current connection
 			return err == nil && tap.open.Load() == n
 		})
@@ -142,7 +142,7 @@ func (tap *http2Tap) forward(conn net.Conn, server string) {
 func restartWith(t *testing.T, servers []*lab.Server, args ...string) {
 	t.Helper()
 	restart := func(args []string) {
-		ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
+		ctx, cancel := context.WithTimeout(context.Background(), 3*waitLimit)
 		defer cancel()
 		serverArgs = args
 		for _, s := range servers {
@@ -166,7 +166,7 @@ func distantFronts(t *testing.T, roundTrip time.Duration, servers []*lab.Server)
 	}
 	kubeconfig, urls := kubeconfigAt(t, addresses[0]), "https://"+strings.Join(addresses, ",https://")
 	proxy := startRelay(t, "--kubeconfig="+kubeconfig, "--servers="+urls, "--discover-servers=false")
-	proxy.awaitAllReady(addresses, patience)
+	proxy.awaitAllReady(addresses, waitLimit)
 	bob := people(t, "bob")[0]
 	shared := startServe(t, setup{
 		cluster: fmt.Sprintf("{name: lab, kubeconfig: {path: %s}, servers: [%s], discovery: {mode: none}}", kubeconfig, urls),
@@ -236,6 +236,6 @@ func (a *appliers) awaitMore(n int) {
 		want = append(want, applied.Load()+int64(n))
 	}
 	for i, applied := range a.applied {
-		a.front.await("applied objects", 3*patience, func(map[string]upstream) bool { return applied.Load() >= want[i] })
+		a.front.await("applied objects", 3*waitLimit, func(map[string]upstream) bool { return applied.Load() >= want[i] })
 	}
 }

@@ -124,7 +124,7 @@ func TestRetryWritesConfirmsOnlyTheSameObject(t *testing.T) {
 		body := fmt.Sprintf(`{%s"metadata":{"name":"w%d"}}`, widget, n)
 		instead.Store(&body)
 		code, _, _, err := r.request("POST", widgets, body)
-		if covered = code == http.StatusCreated; !covered && time.Since(began) > patience {
+		if covered = code == http.StatusCreated; !covered && time.Since(began) > waitLimit {
 			t.Fatalf("a custom resource is not retried: %d %v", code, err)
 		}
 	}
@@ -171,7 +171,7 @@ func TestRetryWritesAfterACrash(t *testing.T) {
 				"directly":       startRelay(t, "--retry-writes", "--kubeconfig="+cluster.KubeconfigFor(victim.Index)),
 				"through a host": startRelay(t, "--retry-writes", "--kubeconfig="+filepath.Join(bob.home, "token.kubeconfig")),
 			}
-			ways["directly"].awaitAllReady(serverIDs(), patience)
+			ways["directly"].awaitAllReady(serverIDs(), waitLimit)
 			if fault == "killed" { // the load balancer closes no connection by itself
 				ways["behind a load balancer"] = startRelay(t,
 					"--retry-writes", "--discover-servers=false", "--kubeconfig="+kubeconfigAt(t, balancerFor(t, victim)))

@@ -46,7 +46,7 @@ func TestRunOutlivesTheServerInUse(t *testing.T) {
 	pod := newPod(t)
 	spare := cluster.Servers[1:] // the pods' kubelet uses the first server
 	r := startRun(t, spare[0].Index, "--discover-servers=false", "--servers="+spare[1].URL())
-	r.awaitAllReady(serverIDs()[1:], patience)
+	r.awaitAllReady(serverIDs()[1:], waitLimit)
 	ns := strings.ToLower("run-" + rand.Text())
 	r.mustKubectl("", "create", "namespace", ns)
 
@@ -166,7 +166,7 @@ func TestRunKnowsThatACustomResourceIsClusterWide(t *testing.T) {
 		if refusal != nil && strings.Contains(refusal.Error(), "refuses list on tenants."+group+"; kubectl auth can-i") && strings.HasPrefix(can, "no - ") {
 			return
 		}
-		if time.Since(began) > patience { // the API servers publish a new resource within moments
+		if time.Since(began) > waitLimit { // the API servers publish a new resource within moments
 			t.Fatalf("get: %v; can-i: %q; want no advice about --namespace, and no", refusal, can)
 		}
 	}

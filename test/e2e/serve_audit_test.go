@@ -46,7 +46,7 @@ func (r *records) await(what string, ok func() bool) {
 	r.t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for limit := time.Now().Add(patience); ; <-tick.C {
+	for limit := time.Now().Add(waitLimit); ; <-tick.C {
 		if r.read(); ok() {
 			return
 		}

@@ -64,7 +64,7 @@ func TestServeHungPluginHurtsItsOwnClientOnly(t *testing.T) {
 	script(t, plugin, `echo >> "$PIDS"; while [ -e "$PIDS" ]; do sleep 0.1; done & echo $$ $! >> "$PIDS"; wait`)
 	const timeout = 2 * time.Second
 	c := setup{clients: []string{all[2].client("reader")}}
-	for i, limit := range []time.Duration{3 * patience, timeout} {
+	for i, limit := range []time.Duration{3 * waitLimit, timeout} {
 		name := all[i].name
 		c.credentials = append(c.credentials, fmt.Sprintf("{name: slow-%s, exec: {command: %s, env: {PIDS: %s}, timeout: %s}}", name, plugin, filepath.Join(dir, name), limit))
 		c.clients = append(c.clients, all[i].clientWith("slow-"+name, "", "reader"))

@@ -46,7 +46,7 @@ func (o *streams) alive(t *testing.T) {
 func (o *streams) watchAlive(t *testing.T) {
 	t.Helper()
 	name := strings.ToLower("event-" + rand.Text())
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	check(t, cluster.Create(ctx, "/api/v1/namespaces/"+o.namespace+"/configmaps", map[string]any{"metadata": map[string]any{"name": name}}))
 	o.watch.expect(t, name)
@@ -64,7 +64,7 @@ func (o *streams) shellAlive(t *testing.T) {
 // endsWithin fails the test unless kubectl exits in time after the cause.
 func (p *process) endsWithin(t *testing.T, what string, cause time.Time) {
 	t.Helper()
-	limit := time.NewTimer(max(0, time.Until(cause)) + patience)
+	limit := time.NewTimer(max(0, time.Until(cause)) + waitLimit)
 	defer limit.Stop()
 	for open := true; open; {
 		select {
@@ -284,7 +284,7 @@ func TestServeReloadsUndisturbed(t *testing.T) {
 		t.Helper()
 		tick := time.NewTicker(50 * time.Millisecond)
 		defer tick.Stop()
-		for limit := time.Now().Add(patience); ; <-tick.C {
+		for limit := time.Now().Add(waitLimit); ; <-tick.C {
 			code, _, _, err := s.byToken(dora).request("GET", "/version", "")
 			check(t, err)
 			if code == want {

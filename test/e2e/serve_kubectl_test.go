@@ -131,10 +131,10 @@ func checkUpgrades(t *testing.T, r *relay, home, pod string) {
 	t.Run("port-forward", func(t *testing.T) {
 		p := r.startKubectl("port-forward", "pod/"+pod, ":7")
 		address := strings.Fields(p.next(t))[2] // Forwarding from 127.0.0.1:PORT -> 7
-		conn, err := net.DialTimeout("tcp", address, patience)
+		conn, err := net.DialTimeout("tcp", address, waitLimit)
 		check(t, err)
 		defer conn.Close()
-		check(t, conn.SetDeadline(time.Now().Add(patience)))
+		check(t, conn.SetDeadline(time.Now().Add(waitLimit)))
 		sent := []byte(strings.Repeat(rand.Text(), 5_000))
 		go func() {
 			if _, err := conn.Write(sent); err != nil {
@@ -151,7 +151,7 @@ func checkUpgrades(t *testing.T, r *relay, home, pod string) {
 // next returns the next line of kubectl's output.
 func (p *process) next(t *testing.T) string {
 	t.Helper()
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(waitLimit)
 	defer limit.Stop()
 	select {
 	case line, ok := <-p.lines:

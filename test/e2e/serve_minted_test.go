@@ -67,7 +67,7 @@ func TestServeTokensOfTheSocketExpire(t *testing.T) {
 			records := s.record()
 			ofAlice := openStreams(t, s.byUser(alice), "alice", namespace, pod)
 			later := s.minted(t, alice) // expires after the streams' tokens
-			limit := time.Now().Add(patience)
+			limit := time.Now().Add(waitLimit)
 			for expired := false; !expired; pause(t.Context(), 300*time.Millisecond) {
 				_, err := later.kubectl("", "get", "--raw=/version")
 				expired = err != nil

@@ -141,7 +141,7 @@ func TestServeDrain(t *testing.T) {
 	if out := s.must("drain", "lab", victim.Address()); !strings.Contains(out, victim.Address()+" of cluster lab is draining") {
 		t.Errorf("drain says %q", out)
 	}
-	s.await("the watch leaves the drained server", patience, func(all map[string]upstream) bool { return all[victim.Address()].Streams == 0 })
+	s.await("the watch leaves the drained server", waitLimit, func(all map[string]upstream) bool { return all[victim.Address()].Streams == 0 })
 	measured(t, "the watch had left the drained server", time.Since(cause), time.Second)
 	const moved = "created-after-the-drain"
 	check(t, cluster.Create(t.Context(), "/api/v1/namespaces/default/configmaps", map[string]any{"metadata": map[string]any{"name": moved}}))

@@ -104,7 +104,7 @@ func newServed(t *testing.T, c setup) *served {
 func (s *served) start(t *testing.T) {
 	t.Helper()
 	s.launch(t)
-	s.awaitAllReady(s.setup.upstreams, patience)
+	s.awaitAllReady(s.setup.upstreams, waitLimit)
 }
 
 // launch runs the process and waits until it listens.

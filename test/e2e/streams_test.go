@@ -218,7 +218,7 @@ func disturbances(ctx context.Context, r *relay) []func() error {
 			if err := servers[frozen].Stop(); err != nil {
 				return err
 			}
-			r.awaitState(servers[frozen].Address(), "DOWN", patience)
+			r.awaitState(servers[frozen].Address(), "DOWN", waitLimit)
 			err := errors.Join(pauseFor(ctx, sized(time.Second, 7*time.Second)), servers[frozen].Cont())
 			r.awaitState(servers[frozen].Address(), "READY", time.Minute)
 			return err

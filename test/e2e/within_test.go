@@ -20,11 +20,11 @@ func sized[T any](short, long T) T {
 
 // patience ends a wait for something that never happens. It says nothing about speed. It is
 // shorter than the 45 s after which kuberelay gives up on a silent server in any case.
-const patience = 40 * time.Second
+const waitLimit = 40 * time.Second
 
 // within returns how long something may take: its limit in the long runs, otherwise at least
 // patience. So a test must not rely on the limit to tell one cause from another.
-func within(limit time.Duration) time.Duration { return sized(max(limit, patience), limit) }
+func within(limit time.Duration) time.Duration { return sized(max(limit, waitLimit), limit) }
 
 // measured reports how long something took, and compares that with [within].
 func measured(t *testing.T, what string, took, limit time.Duration) {

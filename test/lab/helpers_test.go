@@ -15,14 +15,14 @@ import (
 )
 
 // Longer than any expected event takes.
-const patience = 90 * time.Second
+const waitLimit = 90 * time.Second
 
 // Longer than a response would take that must not arrive.
 const silence = 1500 * time.Millisecond
 
 func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -47,7 +47,7 @@ func connect(t *testing.T, l *Lab, s *Server) *conn {
 	t.Helper()
 	config := l.TLSConfig()
 	config.NextProtos = []string{"http/1.1"}
-	c, err := tls.DialWithDialer(&net.Dialer{Timeout: patience}, "tcp", s.Address(), config)
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: waitLimit}, "tcp", s.Address(), config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -126,12 +126,12 @@ func TestPortForwardCarriesBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(line)
-	c, err := net.DialTimeout("tcp", address, patience)
+	c, err := net.DialTimeout("tcp", address, waitLimit)
 	if err != nil {
 		t.Fatalf("%q: %v", line, err)
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(waitLimit)); err != nil {
 		t.Fatal(err)
 	}
 	sent := strings.Repeat("0123456789abcdef", 64<<10) // 1 MiB

@@ -44,7 +44,7 @@ func TestChildrenDieWithTheirParent(t *testing.T) {
 	// A pidfd becomes readable when its process ends: pidfd_open(2).
 	fds := []unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}
 	for {
-		n, err := unix.Poll(fds, int(patience.Milliseconds()))
+		n, err := unix.Poll(fds, int(waitLimit.Milliseconds()))
 		if err == unix.EINTR {
 			continue
 		}

@@ -46,10 +46,10 @@ func testKill(t *testing.T, l *Lab, s *Server) {
 	if s.State() != Dead || s.PID() != 0 {
 		t.Errorf("after Kill: state %s, pid %d", s.State(), s.PID())
 	}
-	if _, err := c.receive(patience); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, syscall.ECONNRESET) {
+	if _, err := c.receive(waitLimit); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("open connection: %v, want its end", err)
 	}
-	if _, err := net.DialTimeout("tcp", address, patience); !errors.Is(err, syscall.ECONNREFUSED) {
+	if _, err := net.DialTimeout("tcp", address, waitLimit); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("new connection: %v, want refusal", err)
 	}
 	if err := s.Kill(); err == nil {
@@ -93,7 +93,7 @@ func TestStoppedServerIsSilentUntilCont(t *testing.T) {
 	c.send(t, "/version")
 	c.expectSilence(t)
 	// The kernel accepts connections for it.
-	fresh, err := net.DialTimeout("tcp", s.Address(), patience)
+	fresh, err := net.DialTimeout("tcp", s.Address(), waitLimit)
 	if err != nil {
 		t.Errorf("new connection: %v", err)
 	} else {
@@ -102,7 +102,7 @@ func TestStoppedServerIsSilentUntilCont(t *testing.T) {
 	if err := s.Cont(); err != nil {
 		t.Fatal(err)
 	}
-	resp, err := c.receive(patience)
+	resp, err := c.receive(waitLimit)
 	if err != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("after Cont: %v, %v", resp, err)
 	}
@@ -122,7 +122,7 @@ func testBlackhole(t *testing.T, l *Lab, s, other *Server) {
 	const path = "/api/v1/namespaces/default/configmaps"
 	watch, idle := connect(t, l, s), connect(t, l, s)
 	watch.send(t, path+"?watch=1&fieldSelector=metadata.name%3Dblackhole")
-	if resp, err := watch.receive(patience); err != nil || resp.StatusCode != http.StatusOK {
+	if resp, err := watch.receive(waitLimit); err != nil || resp.StatusCode != http.StatusOK {
 		t.Fatalf("watch: %v, %v", resp, err)
 	}
 	if err := s.Blackhole(); err != nil {
@@ -154,11 +154,11 @@ func testBlackhole(t *testing.T, l *Lab, s, other *Server) {
 	if err := s.Heal(); err != nil {
 		t.Fatal(err)
 	}
-	if resp, err := idle.receive(patience); err != nil || resp.StatusCode != http.StatusOK {
+	if resp, err := idle.receive(waitLimit); err != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("idle connection after Heal: %v, %v", resp, err)
 	}
 	if other != s {
-		if err := watch.SetReadDeadline(time.Now().Add(patience)); err != nil {
+		if err := watch.SetReadDeadline(time.Now().Add(waitLimit)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := watch.reader.ReadByte(); err != nil {

@@ -29,7 +29,7 @@ import (
 )
 
 // patience bounds the whole run.
-const patience = 3 * time.Minute
+const waitLimit = 3 * time.Minute
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -46,7 +46,7 @@ func run(args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	return program.Run(ctx, func(t testing.TB) {
 		var discovered sync.WaitGroup

@@ -24,7 +24,7 @@ const (
 	// the retries.
 	answerIn = 40 * time.Second
 	// patience is the clients' timeout. It is well above answerIn, so that a late response is noticed.
-	patience = 3 * time.Minute
+	waitLimit = 3 * time.Minute
 	// cutIn is how soon a client that has lost its access must see its stream end.
 	cutIn = 1500 * time.Millisecond
 )
@@ -80,7 +80,7 @@ func (w *world) newConnection(n int, label string) *customer {
 		}
 		return checkedConn{conn, c}, nil
 	}
-	c.http = &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dialChecked, DisableCompression: true}}
+	c.http = &http.Client{Timeout: waitLimit, Transport: &http.Transport{DialContext: dialChecked, DisableCompression: true}}
 	return c
 }
 

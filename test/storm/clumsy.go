@@ -249,7 +249,7 @@ func expecting(a *actor, w *wire) {
 	if patient := a.rng.IntN(3); patient > 0 {
 		_ = w.SetReadDeadline(time.Now().Add(time.Duration(patient*a.rng.IntN(500)) * time.Millisecond))
 		_, _ = w.rd.Peek(1)
-		_ = w.SetReadDeadline(time.Now().Add(patience))
+		_ = w.SetReadDeadline(time.Now().Add(waitLimit))
 	}
 	go func() { _, _ = io.WriteString(w, body) }()
 	_, _, _ = w.read(e.method)

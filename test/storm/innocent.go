@@ -51,7 +51,7 @@ func (c *innocent) exchange(w *wire) bool {
 		framing = fmt.Sprintf("Content-Length: %d\r\n\r\n", e.length)
 	}
 	begin := time.Now()
-	_ = w.SetDeadline(begin.Add(patience))
+	_ = w.SetDeadline(begin.Add(waitLimit))
 	_, err := io.WriteString(w, w.head(c.who, e, "configmaps")+"Content-Type: application/json\r\n"+framing+string(body))
 	var resp *http.Response
 	var text []byte

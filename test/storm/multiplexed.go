@@ -38,7 +38,7 @@ func (s *storm) multiplex(ctx context.Context, d door) {
 // exchangeStream sends one request and checks its answer.
 func (c *innocent) exchangeStream(ctx context.Context, transport *http.Transport) {
 	e, begin := c.plan(c.who.who, kind), time.Now()
-	resp, text, err := c.stream(ctx, transport, e, "configmaps", patience)
+	resp, text, err := c.stream(ctx, transport, e, "configmaps", waitLimit)
 	c.storm.count("innocent: HTTP/2 stream")
 	c.answered(e, begin, resp, text, err)
 }

@@ -21,15 +21,15 @@ type wire struct {
 }
 
 // patience is how long a client waits for anything.
-const patience = 60 * time.Second
+const waitLimit = 60 * time.Second
 
 func (s *storm) dial(d door) (*wire, error) {
-	c, err := net.DialTimeout("tcp", d.address, patience)
+	c, err := net.DialTimeout("tcp", d.address, waitLimit)
 	if err != nil {
 		return nil, err
 	}
 	w := &wire{Conn: c, tcp: c.(*net.TCPConn), door: d}
-	_ = c.SetDeadline(time.Now().Add(patience)) // of what a client does at a time
+	_ = c.SetDeadline(time.Now().Add(waitLimit)) // of what a client does at a time
 	if d.tls {
 		w.Conn = tls.Client(c, &tls.Config{RootCAs: s.authority.Pool(), ServerName: "localhost", MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}})
 	}

@@ -154,7 +154,7 @@ func revocations(a *accesscontrol.Access, s decision.State, at time.Time) (all [
 }
 
 func temporaryGrants(a *accesscontrol.Access, s decision.State) (all []temporaryGrant) {
-	decided := make(map[string]gossip.Intent)
+	decided := make(map[string]gossip.Decision)
 	for _, i := range s.Grants() {
 		decided[i.Request] = i
 	}

@@ -65,18 +65,18 @@ func (m *Monitor) Watch(use Use, c *auth.Credential) Watched {
 
 // Refused calls [auth.Credential.Refused], and makes the monitor check the credential.
 func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error) {
-	w.Doubt()
+	w.MarkSuspect()
 	return w.Credential.Refused(ctx, l)
 }
 
 // Unwrap returns the credential.
 func (w Watched) Unwrap() *auth.Credential { return w.Credential }
 
-// Doubt marks the credential as suspect, so that the monitor checks it.
-func (w Watched) Doubt() { w.monitor.Doubt(w.use) }
+// MarkSuspect marks the credential as suspect, so that the monitor checks it.
+func (w Watched) MarkSuspect() { w.monitor.MarkSuspect(w.use) }
 
-// Doubt is [Watched.Doubt] for a credential that no request has used.
-func (m *Monitor) Doubt(use Use) { m.suspect.Store(use, time.Time{}) }
+// MarkSuspect is [Watched.MarkSuspect] for a credential that no request has used.
+func (m *Monitor) MarkSuspect(use Use) { m.suspect.Store(use, time.Time{}) }
 
 // IsRefused reports whether [Monitor.Err] has an error for the credential.
 func (w Watched) IsRefused(impersonates bool) bool { return w.monitor.Err(w.use, impersonates) != nil }
@@ -218,7 +218,7 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 		log.Error("the cluster refuses the credential; " + explain(m.cause(use)))
 		if o.Next != nil {
 			if next := o.Next(use.Cluster); next != "" {
-				m.Doubt(Use{next, use.Cluster})
+				m.MarkSuspect(Use{next, use.Cluster})
 			}
 		}
 	} else {

@@ -129,7 +129,7 @@ func TestARefusalHasOtherCredentialsCheckedUntilOneIsAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m Monitor
 		var accepted atomic.Int32
-		m.Watch(Use{"0", "prod"}, nil).Doubt()
+		m.Watch(Use{"0", "prod"}, nil).MarkSuspect()
 		go m.Run(t.Context(), Options{
 			Log: zap.NewNop(), Event: func(admin.Event) {},
 			Next: func(string) string { return fmt.Sprint(len(m.all())) },

@@ -23,7 +23,7 @@ func TestADisputedCredentialIsCheckedAgainWithoutRequests(t *testing.T) {
 			Log:      zap.NewNop(), Event: func(admin.Event) {},
 		})
 		w := m.Watch(Use{"ann", "prod"}, nil)
-		w.Doubt()
+		w.MarkSuspect()
 		if <-time.After(30 * time.Second); checks.Load() != 1 || w.IsRefused(false) {
 			t.Errorf("%d checks within 30 s, want one that passes", checks.Load())
 		}

@@ -60,12 +60,12 @@ func TestAClientThatLeavesDoesNotShortenTheWaitOfOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &new(Monitor).impersonationOf(Use{}).first
 		attempt := firstAttempt{ready: func() bool { return true }, try: func(ctx context.Context) { <-ctx.Done() }}
-		impatient, cancel := context.WithTimeout(t.Context(), firstWait/4)
+		failFast, cancel := context.WithTimeout(t.Context(), firstWait/4)
 		defer cancel()
-		go func() { _ = f.await(impatient, attempt) }()
+		go func() { _ = f.await(failFast, attempt) }()
 		synctest.Wait()
 		began := time.Now()
-		if err := f.await(impatient, attempt); !errors.Is(err, context.DeadlineExceeded) {
+		if err := f.await(failFast, attempt); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a second impatient client gets %v", err)
 		}
 		if err := f.await(t.Context(), attempt); err != nil || time.Since(began) != firstWait {

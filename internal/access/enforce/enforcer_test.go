@@ -66,7 +66,7 @@ func TestAnApprovalRecomputesTheGrantsOnce(t *testing.T) {
 	e, o, grants := newEnforcer(t)
 	grants.active = map[accesscontrol.GrantName]accesscontrol.Granted{{Client: "ann"}: {Request: "1"}}
 	err := e.Decide(t.Context(), func() error {
-		return errors.Join(o.Store.Grant(gossip.Intent{Kind: gossip.Grant, Target: "ann", On: true, Request: "1"}), e.Commit())
+		return errors.Join(o.Store.Grant(gossip.Decision{Kind: gossip.Grant, Target: "ann", On: true, Request: "1"}), e.Commit())
 	})
 	e.Exchange() // as after the echo of the decision from gossip
 	if got := o.Access.Load().Granted; err != nil || grants.refreshes != 1 || !maps.Equal(got, grants.active) {

@@ -45,7 +45,7 @@ func (e *Enforcer) unixCallers() map[string]identify.Identity {
 	isUID := func(name string) bool { return revocable.Name(name).Kind() == revocable.UID }
 	byUID := make(map[string]identify.Identity)
 	e.o.Registry.Revoke(func(c *accesscontrol.Caller) error {
-		names := c.Identity.Evidence()
+		names := c.Identity.CredentialNames()
 		if i := slices.IndexFunc(names, isUID); i >= 0 {
 			byUID[names[i]] = c.Identity
 		}

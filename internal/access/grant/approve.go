@@ -56,7 +56,7 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 			next := g.approve(by.recordedName(t.Approvals), t.Approvals, time.Now())
 			status = s.operatorView(next)
 			target = g.stored.Target
-			return errors.Join(s.o.Store.Grant(next.intent()), s.o.Commit())
+			return errors.Join(s.o.Store.Grant(next.decision()), s.o.Commit())
 		})
 	}
 	return s.confirmed(ctx, target, status, err)

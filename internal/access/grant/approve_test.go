@@ -133,7 +133,7 @@ func TestApproversDecideThroughAListener(t *testing.T) {
 	}
 }
 
-func TestRevokingEvidenceEndsTheGrantsOfItsOwner(t *testing.T) {
+func TestRevokingACredentialEndsTheGrantsOfItsOwner(t *testing.T) {
 	h := newHost(t, 1)
 	for _, client := range []string{"bot", "dev/ann", "dev/ben"} {
 		h.request(client, "view")
@@ -165,7 +165,7 @@ func TestTheSubjectOfAnIDTokenIsAnAlias(t *testing.T) {
 }
 
 // Root is the one user whom every system knows.
-func TestOnePersonApprovesOnceWhateverTheEvidence(t *testing.T) {
+func TestOnePersonApprovesOnceWhateverTheCredential(t *testing.T) {
 	socket := func(h *host, id string) error {
 		_, err := h.Approve(t.Context(), id, admin.Operator{UID: 0, Known: true})
 		return err

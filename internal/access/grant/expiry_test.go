@@ -54,14 +54,14 @@ func TestAGrantFromItsRequestToItsEnd(t *testing.T) {
 		}
 		return all
 	}
-	must(t, s.Grant(asked("dev/ann").intent()))
+	must(t, s.Grant(asked("dev/ann").decision()))
 	first := want(0, "dev/ann?")[0].approve("bob", 2, time.Now())
-	must(t, s.Grant(first.intent()))
+	must(t, s.Grant(first.decision()))
 	second := want(0, "dev/ann?")[0]
 	if !slices.Equal(second.ApprovedBy, []string{"bob"}) || second.ID != first.ID || second.Reason != "why" {
 		t.Errorf("with one approval: %+v", second)
 	}
-	must(t, s.Grant(second.approve("eve", 2, time.Now()).intent()))
+	must(t, s.Grant(second.approve("eve", 2, time.Now()).decision()))
 	want(0, "dev/ann")
 	want(59*time.Minute, "dev/ann")
 	want(time.Hour, "")
@@ -99,7 +99,7 @@ func TestAClockThatJumpsProlongsNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openStore(t, "")
-			must(t, s.Grant(asked("ann").approve("bob", 1, time.Now()).intent()))
+			must(t, s.Grant(asked("ann").approve("bob", 1, time.Now()).decision()))
 			began := s.Snapshot().Pending[0].At
 			var l ledger
 			var got []string
@@ -117,31 +117,31 @@ func TestAClockThatJumpsProlongsNothing(t *testing.T) {
 // TestForgedGrantsAreRefused: a decision has to name exactly whom and what it is about.
 func TestForgedGrantsAreRefused(t *testing.T) {
 	now := time.Now()
-	good := gossip.Intent{
+	good := gossip.Decision{
 		Kind: gossip.Grant, Target: gossip.GrantID("dev/ann", "prod", "all"), Name: "dev/ann", On: true,
 		Request: "1", At: now, Until: now.Add(time.Hour), ApprovedBy: "bob", By: "b", Counter: 1,
 	}
 	for name, c := range map[string]struct {
-		edit func(*gossip.Intent)
+		edit func(*gossip.Decision)
 		want string
 	}{
-		"a proper one":        {func(*gossip.Intent) {}, "dev/ann"},
-		"for somebody else":   {func(i *gossip.Intent) { i.Name = "dev/eve" }, ""},
-		"for another grant":   {func(i *gossip.Intent) { i.Target = gossip.GrantID("dev/ann", "prod", "other") }, ""},
-		"without an end":      {func(i *gossip.Intent) { i.Until = time.Time{} }, ""},
-		"without a request":   {func(i *gossip.Intent) { i.Request = "" }, ""},
-		"for a negative time": {func(i *gossip.Intent) { i.Wanted = -time.Hour }, ""},
-		"without approval":    {func(i *gossip.Intent) { i.ApprovedBy = "" }, ""},
-		"for a year":          {func(i *gossip.Intent) { i.Until = now.Add(365 * 24 * time.Hour) }, ""},
-		"as of next year":     {func(i *gossip.Intent) { i.At = now.Add(300 * 24 * time.Hour); i.Until = i.At.Add(time.Hour) }, ""},
-		"a NUL in its names": {func(i *gossip.Intent) {
+		"a proper one":        {func(*gossip.Decision) {}, "dev/ann"},
+		"for somebody else":   {func(i *gossip.Decision) { i.Name = "dev/eve" }, ""},
+		"for another grant":   {func(i *gossip.Decision) { i.Target = gossip.GrantID("dev/ann", "prod", "other") }, ""},
+		"without an end":      {func(i *gossip.Decision) { i.Until = time.Time{} }, ""},
+		"without a request":   {func(i *gossip.Decision) { i.Request = "" }, ""},
+		"for a negative time": {func(i *gossip.Decision) { i.Wanted = -time.Hour }, ""},
+		"without approval":    {func(i *gossip.Decision) { i.ApprovedBy = "" }, ""},
+		"for a year":          {func(i *gossip.Decision) { i.Until = now.Add(365 * 24 * time.Hour) }, ""},
+		"as of next year":     {func(i *gossip.Decision) { i.At = now.Add(300 * 24 * time.Hour); i.Until = i.At.Add(time.Hour) }, ""},
+		"a NUL in its names": {func(i *gossip.Decision) {
 			i.Name = "dev/ann\x00prod"
 			i.Target = gossip.GrantID("dev/ann", "prod\x00prod", "all")
 		}, ""},
 	} {
 		forged := good
 		c.edit(&forged)
-		if got := list(new(ledger).grants(decision.State{Mesh: []gossip.Intent{forged}}, offering(4*time.Hour, 1), moment{wall: now})); got != c.want {
+		if got := list(new(ledger).grants(decision.State{Mesh: []gossip.Decision{forged}}, offering(4*time.Hour, 1), moment{wall: now})); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
@@ -195,7 +195,7 @@ func TestTheEndOfAGrantIsRemembered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "state.json")
 			s, configured := openStore(t, path), offering(4*time.Hour, 1)
-			must(t, s.Grant(asked("ann").approve("bob", 1, time.Now()).intent()))
+			must(t, s.Grant(asked("ann").approve("bob", 1, time.Now()).decision()))
 			if c.by != "" {
 				known := slices.Clone(s.Snapshot().Pending)
 				known[0].By = c.by

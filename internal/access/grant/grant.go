@@ -105,18 +105,18 @@ func steps(before, after []Grant) (changed []Grant) {
 	return changed
 }
 
-// intent returns a pending or active grant in the form of the state file and of gossip, which has
+// decision returns a pending or active grant in the form of the state file and of gossip, which has
 // no field for the state: only a pending request has a wanted duration.
-func (g Grant) intent() gossip.Intent {
-	return gossip.Intent{
+func (g Grant) decision() gossip.Decision {
+	return gossip.Decision{
 		Kind: gossip.Grant, Target: g.Target(), Name: g.Client, On: true, Until: g.Until.Truncate(time.Millisecond).UTC(),
 		Reason: g.Reason, At: time.Now().Truncate(time.Millisecond).UTC(),
 		Request: g.ID, Wanted: g.Wanted, ApprovedBy: strings.Join(g.ApprovedBy, ","),
 	}
 }
 
-// fromIntent is the inverse of [Grant.intent].
-func fromIntent(i gossip.Intent, name decision.GrantName) Grant {
+// fromDecision is the inverse of [Grant.decision].
+func fromDecision(i gossip.Decision, name decision.GrantName) Grant {
 	g := Grant{ID: i.Request, GrantName: name, State: Active, Reason: i.Reason, Since: i.At, Until: i.Until, By: i.By}
 	g.stored = decision.GrantKey{Client: i.Name, Target: i.Target}
 	if i.Wanted != 0 {

@@ -47,7 +47,7 @@ func (s *Service) RequestGrant(
 		if r.End {
 			s.o.Store.Withdraw(next.Key())
 		} else {
-			s.o.Store.Request(next.intent())
+			s.o.Store.Request(next.decision())
 		}
 		if err := s.o.Commit(); err != nil { // the request is in effect on this host
 			s.o.Log.Warn("a request for a grant is known on this host only", zap.String("client", client), zap.Error(err))

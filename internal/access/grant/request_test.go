@@ -51,7 +51,7 @@ func TestTheWaysInWhichARequestIsDenied(t *testing.T) {
 		"nobody approves it in time": {func(h *host, _ string) {
 			soon := h.all()[0]
 			soon.Until = time.Now().Add(time.Minute) // in place of a day of ticks
-			h.store.Request(soon.intent())
+			h.store.Request(soon.decision())
 			pass(time.Minute)
 		}, "not approved in time"},
 		"the client is revoked": {func(h *host, _ string) { h.revoke("dev") }, "withdrawn"},
@@ -166,9 +166,9 @@ func TestOneClientAtATimeWaitsForTheLock(t *testing.T) {
 
 func TestOnlyTheHostThatDecidedNotifiesTheWebhook(t *testing.T) {
 	withHost(t, 1, func(h *host) {
-		theirs := asked("dev/ann").intent()
+		theirs := asked("dev/ann").decision()
 		theirs.By = "b"
-		h.store.Settle([]gossip.Intent{theirs}, nil, &decision.Known{})
+		h.store.Settle([]gossip.Decision{theirs}, nil, &decision.Known{})
 		h.o.Reapply()
 		if synctest.Wait(); len(h.events) != 1 || len(h.notices) != 0 {
 			h.t.Errorf("%d events and %d notices, want 1 and 0", len(h.events), len(h.notices))
@@ -178,9 +178,9 @@ func TestOnlyTheHostThatDecidedNotifiesTheWebhook(t *testing.T) {
 
 func TestARequestFromAHostWhoseClockIsAheadAppearsInTime(t *testing.T) {
 	withHost(t, 1, func(h *host) {
-		theirs := asked("dev/ann").intent()
+		theirs := asked("dev/ann").decision()
 		theirs.At = theirs.At.Add(decision.MaxSkew + time.Minute)
-		h.store.Settle([]gossip.Intent{theirs}, nil, &decision.Known{})
+		h.store.Settle([]gossip.Decision{theirs}, nil, &decision.Known{})
 		h.o.Reapply()
 		early := len(h.Status())
 		if pass(time.Minute); early != 0 || len(h.Status()) != 1 {

@@ -49,20 +49,20 @@ func (o offers) find(name decision.GrantName) (t terms, found bool) {
 
 // wellFormed reports whether a decision is a complete access request. No client has an unprintable name, and
 // targets are hashes of names with NULs between them.
-func wellFormed(i gossip.Intent) bool {
+func wellFormed(i gossip.Decision) bool {
 	unprintable := strings.ContainsFunc(i.Name, func(c rune) bool { return !unicode.IsPrint(c) })
 	return !unprintable && i.Request != "" && !i.Until.IsZero()
 }
 
 // resolve returns the grant that a decision is about, and whether the configuration permits it.
-func (o offers) resolve(i gossip.Intent) (g Grant, permitted bool) {
+func (o offers) resolve(i gossip.Decision) (g Grant, permitted bool) {
 	for _, t := range o.to(i.Name) {
 		if name := (decision.GrantName{Client: i.Name, Cluster: t.cluster, Policy: t.policy}); name.Target() == i.Target {
-			g = fromIntent(i, name)
+			g = fromDecision(i, name)
 			return g, t.permit(&g)
 		}
 	}
-	return fromIntent(i, decision.GrantName{Client: i.Name}), false
+	return fromDecision(i, decision.GrantName{Client: i.Name}), false
 }
 
 // permit reports whether the terms agree with a grant, which a host with another configuration

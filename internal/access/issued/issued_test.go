@@ -78,7 +78,7 @@ func TestTheRecordIsPublicAndHasNoKey(t *testing.T) {
 	bob, alice := ca.Issue("bob"), ca.Issue("alice")
 	second, first := keep(t, dir, "bob", bob, ca), keep(t, dir, "alice", alice, ca)
 	all, err := Read(dir)
-	if err != nil || len(all) != 2 || all[0].Name != first.Name || all[1].Name != second.Name || identify.CheckEvidence(first.Name) != nil {
+	if err != nil || len(all) != 2 || all[0].Name != first.Name || all[1].Name != second.Name || identify.CheckCredentialName(first.Name) != nil {
 		t.Fatalf("%+v, %v", all, err)
 	}
 	path := filepath.Join(dir, Directory, alice.SerialNumber.Text(16)+".json")

@@ -31,8 +31,8 @@ func (m *Moves) Reopened(s hosts.Stream) {
 	m.own = merge(m.own, gossip.Moves{s.ID: s.Attempt})
 }
 
-// Heard notes the moves that a peer has announced.
-func (m *Moves) Heard(moves gossip.Moves) {
+// AddFromPeer notes the moves that a peer has announced.
+func (m *Moves) AddFromPeer(moves gossip.Moves) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.heard = merge(m.heard, moves)

@@ -29,7 +29,7 @@ func TestOnlyTheEarlierAttemptsOfAMovedStreamAreEnded(t *testing.T) {
 		defer cancel()
 		go m.Run(ctx, func(moves gossip.Moves) { announced <- moves }, EndMoved(&registry))
 		m.Reopened(hosts.Stream{ID: 1, Attempt: 1})
-		m.Heard(gossip.Moves{0: 1, 2: 4, 4: 1}) // stream 4 has come back since
+		m.AddFromPeer(gossip.Moves{0: 1, 2: 4, 4: 1}) // stream 4 has come back since
 		synctest.Sleep(time.Second)
 		if got, want := []hosts.Stream{<-ended, <-ended}, []hosts.Stream{{ID: 1}, {ID: 2, Attempt: 3}}; !cmp.Equal(got, want) || len(ended) > 0 {
 			t.Errorf("ended %v and %d more, want %v", got, len(ended), want)

@@ -48,7 +48,7 @@ func (s *Service) configured(name string) (err error) {
 	case strings.Contains(name, secret.Redacted):
 		err = errors.New("the name has a secret in it: to revoke a token, give it alone, best on standard input (kuberelay revoke -)")
 	case revocable.Name(name).IsCredential():
-		err = identify.CheckEvidence(name)
+		err = identify.CheckCredentialName(name)
 	case a.Clients[client] == nil:
 		return &admin.NotFoundError{Kind: "client", Name: client, Have: slices.Sorted(maps.Keys(a.Clients))}
 	case one:

@@ -223,7 +223,7 @@ func TestARemovedClientCanBeRevoked(t *testing.T) {
 	})
 	t.Run("again, if only a hash of its name is known", func(t *testing.T) {
 		s := newService(t)
-		s.o.Store.Settle([]gossip.Intent{{Kind: gossip.Revoke, Target: gossip.ClientID("ann"), On: true, Counter: 1}}, nil, new(decision.Known))
+		s.o.Store.Settle([]gossip.Decision{{Kind: gossip.Revoke, Target: gossip.ClientID("ann"), On: true, Counter: 1}}, nil, new(decision.Known))
 		unrecorded := func() error { return errors.New("disk full") }
 		_, err := s.Order(t.Context(), admin.RevokeOrder{Client: "ann", Until: time.Now().Add(time.Hour), Record: unrecorded})
 		wantError(t, err, "disk full") // shortening it must be recorded

@@ -69,7 +69,7 @@ type Breakers interface {
 // Health is the part of a [health.Group] that tests use.
 type Health interface {
 	State(id string) health.State
-	Evidence(id string) silence.Evidence
+	HealthData(id string) silence.HealthData
 	ProbeNow(id string)
 }
 

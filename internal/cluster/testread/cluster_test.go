@@ -118,9 +118,11 @@ func (c *fakeCluster) Busy(id string) bool                { return c.member(id).
 func (c *fakeCluster) Repaired(id string)                 { c.note("repaired " + id) }
 func (c *fakeCluster) RunTask(task func(context.Context)) { c.tasks.Go(func() { task(c.ctx) }) }
 func (c *fakeCluster) State(id string) health.State       { return c.member(id).state }
-func (c *fakeCluster) Evidence(string) silence.Evidence   { return silence.Evidence{Prompt: time.Second} }
-func (c *fakeCluster) ProbeNow(id string)                 { c.note("probe " + id) }
-func (c *fakeCluster) OnLateRead(id, _ string)            { c.note("late " + id) }
+func (c *fakeCluster) HealthData(string) silence.HealthData {
+	return silence.HealthData{Prompt: time.Second}
+}
+func (c *fakeCluster) ProbeNow(id string)      { c.note("probe " + id) }
+func (c *fakeCluster) OnLateRead(id, _ string) { c.note("late " + id) }
 
 func (c *fakeCluster) OnStorageFailure(s, other *Server, _ string, stayedWorse bool) {
 	c.note(fmt.Sprintf("storage of %s beside %s %t", s.ID, other.ID, stayedWorse))

@@ -164,13 +164,13 @@ func (t *Tester) passesProbes(m *Server) bool {
 // seemsReady is like passesProbes, but also true for a server that fails only its verification, as one whose
 // handlers hang does. It gets no new requests, but the health checks leave it its open work.
 func (t *Tester) seemsReady(m *Server) bool {
-	return t.passesProbes(m) || m.LastProbe().Kind == health.Unproved
+	return t.passesProbes(m) || m.LastProbe().Kind == health.Unverified
 }
 
 // PassesProbesPromptly reports whether a server passes its probes, and the current one is not slow.
 func (t *Tester) PassesProbesPromptly(m *Server) bool {
 	sent := m.ProbeSent()
-	slow := !sent.IsZero() && time.Since(sent) > t.Health.Evidence(m.ID).Prompt
+	slow := !sent.IsZero() && time.Since(sent) > t.Health.HealthData(m.ID).Prompt
 	return !slow && t.passesProbes(m)
 }
 

@@ -16,7 +16,7 @@ import (
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // patience bounds what a test waits for; only a failing test waits that long.
-const patience = 20 * time.Second
+const waitLimit = 20 * time.Second
 
 var discardLog = log.New(io.Discard, "", 0)
 
@@ -43,7 +43,7 @@ func readAll(t testing.TB, resp *http.Response) string {
 // wait fails the test when nothing comes from c in time.
 func wait[T any](t testing.TB, c <-chan T, what string) T {
 	t.Helper()
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(waitLimit)
 	defer timer.Stop()
 	var v T
 	select {

@@ -98,7 +98,7 @@ func TestLongBodiesFromNetHTTP(t *testing.T) {
 	s.Start()
 	transport := New(func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", s.Listener.Addr().String())
-	}, silence.Impatient)
+	}, silence.FailFast)
 	defer transport.Close()
 	var all sync.WaitGroup
 	for i := range 12 {

@@ -29,7 +29,7 @@ type scene struct {
 	t     *testing.T
 	dials chan net.Conn
 
-	evidence silence.Source // by default, the server answers its probes
+	healthData silence.Source // by default, the server answers its probes
 }
 
 func play(t *testing.T, test func(*testing.T, *scene)) {
@@ -37,7 +37,7 @@ func play(t *testing.T, test func(*testing.T, *scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t, dials: make(chan net.Conn)}
 		began := time.Now()
-		s.evidence = func() silence.Evidence { return silence.Evidence{AnsweringSince: began, LastProbe: time.Now()} }
+		s.healthData = func() silence.HealthData { return silence.HealthData{AnsweringSince: began, LastProbe: time.Now()} }
 		s.Transport = New(func(ctx context.Context) (net.Conn, error) {
 			client, server := net.Pipe()
 			select {
@@ -46,7 +46,7 @@ func play(t *testing.T, test func(*testing.T, *scene)) {
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
-		}, func() silence.Evidence { return s.evidence() })
+		}, func() silence.HealthData { return s.healthData() })
 		defer s.Close()
 		test(t, s)
 	})

@@ -24,12 +24,12 @@ const wakeTimeout = 500 * time.Millisecond
 
 // check pings a quiet connection, and ends one that is lost or unused.
 func (c *conn) check() {
-	evidence := c.t.evidence()
+	healthData := c.t.healthData()
 	c.mu.Lock()
 	defer c.unlock()
 	c.endWaking()
 	pingAfter := silence.PingAfter
-	if c.idleMode = evidence.Resting && len(c.streams) == 0; c.idleMode {
+	if c.idleMode = healthData.Resting && len(c.streams) == 0; c.idleMode {
 		pingAfter = silence.RestingPingAfter
 	}
 	quiet := time.Since(c.lastFrame)
@@ -39,11 +39,11 @@ func (c *conn) check() {
 	switch {
 	case !c.timeoutFrom.IsZero():
 		// Pings are late in idle mode, which must not extend the limit.
-		if wait := min(evidence.PingWait(c.timeoutFrom), silence.Limit-quiet); wait > 0 {
+		if wait := min(healthData.PingWait(c.timeoutFrom), silence.Limit-quiet); wait > 0 {
 			c.timer.Reset(wait)
 			return
 		}
-		if !evidence.AnsweringSince.IsZero() && !c.retired && c.t.OnLost != nil {
+		if !healthData.AnsweringSince.IsZero() && !c.retired && c.t.OnLost != nil {
 			c.callbacks = append(c.callbacks, c.t.OnLost)
 		}
 		c.giveUp()

@@ -44,7 +44,7 @@ func TestOnlyAnAcknowledgementSatisfiesRequirePing(t *testing.T) {
 
 func TestAfterIdleModeAReadGoesOutWithAPing(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
-		s.evidence = func() silence.Evidence { return silence.Evidence{Resting: true} }
+		s.healthData = func() silence.HealthData { return silence.HealthData{Resting: true} }
 		c, p := s.watch()
 		c.body().Close()
 		p.got("CANCEL 1")

@@ -55,11 +55,11 @@ func (b *Body) replaceIfSlow() {
 	if _, pinned := t.lingering(); pinned >= maxPinned || !t.replacements.Allow(sent) {
 		return
 	}
-	evidence := t.evidence()
+	healthData := t.healthData()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.closed {
-		t.beginDial(evidence)
+		t.beginDial(healthData)
 		t.dialing.replaces = c
 	}
 }

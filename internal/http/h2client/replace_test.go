@@ -79,7 +79,7 @@ func TestANewWatchUsesNoConnectionThatIsOlderThanAReplacement(t *testing.T) {
 
 func TestStreamsThatCannotMoveKeepAtMostEightConnectionsOpen(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
-		s.evidence = func() silence.Evidence { return silence.Evidence{} }
+		s.healthData = func() silence.HealthData { return silence.HealthData{} }
 		_, first := s.watch()
 		servers := []*server{first}
 		for len(servers) < 20 && s.giveUpAfter(replaceInterval) {
@@ -97,7 +97,7 @@ func TestStreamsThatCannotMoveKeepAtMostEightConnectionsOpen(t *testing.T) {
 
 func TestTheFourthReplacementMovesTheOldestResumableWatches(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
-		s.evidence = func() silence.Evidence { return silence.Evidence{} } // pings may take 40 s
+		s.healthData = func() silence.HealthData { return silence.HealthData{} } // pings may take 40 s
 		log, p := s.watch()
 		log.body().SetResumable(true)
 		oldest, others := s.openWatch(p, 3, true), []*call{log, s.openWatch(p, 5, false)}
@@ -173,7 +173,7 @@ func TestTheLimitsCountEveryConnectionThatTheClientHasDrained(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			play(t, func(t *testing.T, s *scene) {
-				s.evidence = func() silence.Evidence { return silence.Evidence{} } // pings may take 40 s
+				s.healthData = func() silence.HealthData { return silence.HealthData{} } // pings may take 40 s
 				s.Dial()
 				var left []*server
 				var watches []*call
@@ -198,7 +198,7 @@ func TestTheLimitsCountEveryConnectionThatTheClientHasDrained(t *testing.T) {
 
 func TestWatchesMoveOnlyFromConnectionsThatAreAtMostHalfFull(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
-		s.evidence = func() silence.Evidence { return silence.Evidence{} }
+		s.healthData = func() silence.HealthData { return silence.HealthData{} }
 		replace := func() {
 			t.Helper()
 			failing := s.get()

@@ -37,7 +37,7 @@ func TestShortRequestsAtGosServer(t *testing.T) {
 		dials.Add(1)
 		config := &tls.Config{RootCAs: server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, NextProtos: []string{"h2"}}
 		return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", server.Listener.Addr().String())
-	}, silence.Impatient)
+	}, silence.FailFast)
 	defer tr.Close()
 	if tr.Ready() {
 		t.Error("ready without a connection")
@@ -85,7 +85,7 @@ func TestStreamsThatEndEarly(t *testing.T) {
 	tr := New(func(ctx context.Context) (net.Conn, error) {
 		config := &tls.Config{RootCAs: server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, NextProtos: []string{"h2"}}
 		return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
-	}, silence.Impatient)
+	}, silence.FailFast)
 	defer tr.Close()
 	watch, err := tr.Do(t.Context(), &Request{Host: "api", Target: "/watch"})
 	if err != nil {

@@ -33,8 +33,8 @@ type Transport struct {
 	// its probes. No lock is held.
 	OnLost func()
 
-	connect  func(context.Context) (net.Conn, error)
-	evidence silence.Source
+	connect    func(context.Context) (net.Conn, error)
+	healthData silence.Source
 
 	lastGoAway   atomic.Pointer[time.Time]
 	short        atomic.Int32         // the sum of conn.short
@@ -62,14 +62,14 @@ type dial struct {
 
 // isFromOutage reports whether the dial began long before the server responded again. It may be waiting at a
 // dead address.
-func (d *dial) isFromOutage(e silence.Evidence) bool {
+func (d *dial) isFromOutage(e silence.HealthData) bool {
 	return e.AnsweringSince.Sub(d.began) >= e.Allow(silence.QuickDial)
 }
 
 // New returns a Transport without connections. connect opens one on which the server expects HTTP/2, and has
 // to limit the time for that. evidence decides how long to wait for a ping's acknowledgement.
-func New(connect func(context.Context) (net.Conn, error), evidence silence.Source) *Transport {
-	return &Transport{connect: connect, evidence: evidence, changed: make(chan struct{})}
+func New(connect func(context.Context) (net.Conn, error), healthData silence.Source) *Transport {
+	return &Transport{connect: connect, healthData: healthData, changed: make(chan struct{})}
 }
 
 // Do sends a request over any connection, and returns as soon as the response's header is there. The
@@ -121,11 +121,11 @@ func (t *Transport) Keep() {
 
 // Dial opens a connection in the background, unless a dial is under way or the Transport is closed.
 func (t *Transport) Dial() {
-	evidence := t.evidence()
+	healthData := t.healthData()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.closed {
-		t.beginDial(evidence)
+		t.beginDial(healthData)
 	}
 }
 
@@ -167,20 +167,20 @@ var dialGuard = guard.At("watch connection")
 // join returns the dial under way, or begins one. It returns nil if the connections
 // are no longer those that were tried.
 func (t *Transport) join(tried []*conn) *dial {
-	evidence := t.evidence()
+	healthData := t.healthData()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !slices.Equal(t.conns, tried) {
 		return nil
 	}
-	t.beginDial(evidence)
+	t.beginDial(healthData)
 	t.dialing.waiting++
 	return t.dialing
 }
 
 // beginDial begins a dial, unless one is under way. A dial outlives its requests: at a slow
 // server, later requests can use the connection. Only a dial from an outage is replaced. mu is held.
-func (t *Transport) beginDial(e silence.Evidence) {
+func (t *Transport) beginDial(e silence.HealthData) {
 	if old := t.dialing; old != nil {
 		if !old.isFromOutage(e) {
 			return
@@ -261,7 +261,7 @@ func (t *Transport) await(ctx context.Context, d *dial, r *Request, responded <-
 	if d.err == nil {
 		return d.conn.open(ctx, r)
 	}
-	if s := t.State(time.Now()); s.Liveness != None && !r.Write && !t.evidence().Alternative {
+	if s := t.State(time.Now()); s.Liveness != None && !r.Write && !t.healthData().Alternative {
 		return s.Conn.c.open(ctx, r)
 	}
 	return nil, d.err
@@ -286,7 +286,7 @@ func (t *Transport) awaitDial(ctx context.Context, d *dial, responded <-chan str
 				return errFull
 			}
 		case <-tick.C:
-			if d.isFromOutage(t.evidence()) {
+			if d.isFromOutage(t.healthData()) {
 				return errFull
 			}
 		case <-ctx.Done():

@@ -104,7 +104,7 @@ func TestPingsFindASilentServer(t *testing.T) {
 
 func TestAServerThatAnswersNothingHasAsLongAsWithKubectl(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
-		s.evidence = func() silence.Evidence { return silence.Evidence{} }
+		s.healthData = func() silence.HealthData { return silence.HealthData{} }
 		c, _ := s.watch()
 		last := time.Now()
 		fails(t, c, ErrPingTimeout)

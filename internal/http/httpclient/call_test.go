@@ -61,9 +61,9 @@ func TestALateAnswerStillComes(t *testing.T) {
 	}
 }
 
-// TestOnlyTheHeadIsAwaitedImpatiently has the body end long after the deadline for the
+// TestOnlyTheHeadersHaveTheShortTimeout has the body end long after the deadline for the
 // head, on a connection that still has it.
-func TestOnlyTheHeadIsAwaitedImpatiently(t *testing.T) {
+func TestOnlyTheHeadersHaveTheShortTimeout(t *testing.T) {
 	passed := make(chan struct{})
 	s := newServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/never" {

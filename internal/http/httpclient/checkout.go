@@ -73,7 +73,7 @@ func (x *exchange) checkout(ctx context.Context, r *Request) (*conn, h2client.Co
 	*w = waiter{
 		began: time.Now(), shareable: r.Shareable && !x.single && !r.Close && !r.hasReader(),
 		write: r.Write, bulk: r.Bulk, multiClient: r.MultiClient, longRunning: r.HeaderTimeout < 0,
-		fresh: r.Fresh, upgrade: x.upgrade, impatient: r.Impatient,
+		fresh: r.Fresh, upgrade: x.upgrade, failFast: r.FailFast,
 	}
 	defer t.leave(ctx, w)
 	mayReuse := !w.fresh && !w.upgrade
@@ -82,7 +82,7 @@ func (x *exchange) checkout(ctx context.Context, r *Request) (*conn, h2client.Co
 		t.noteRequest(w.began)
 	}
 	for now := w.began; ; now = time.Now() {
-		in := choiceInput{now: now, health: t.o.Evidence(), offered: t.offersHTTP2()}
+		in := choiceInput{now: now, health: t.o.HealthData(), offered: t.offersHTTP2()}
 		if w.multiClient && w.shareable {
 			in.http2 = t.http2.SharedState(now)
 		} else {
@@ -164,7 +164,7 @@ func (x *exchange) step(in *choiceInput) (action connAction, c *conn) {
 		q.waiters = append(q.waiters, w)
 	}
 	if action == actionDial {
-		t.beginDial(w.impatient)
+		t.beginDial(w.failFast)
 	}
 	if (action == actionDial || action == actionJoinDial) && w.dialing == nil {
 		w.dialing = q.dials[len(q.dials)-1]
@@ -192,7 +192,7 @@ func (t *Transport) poolState(now time.Time, afterFailure bool) poolState {
 	if n := len(q.dials); n > 0 {
 		p.oldestDial = q.dials[0].began
 		p.newestDial = q.dials[n-1].began
-		p.newestImpatient = q.dials[n-1].impatient
+		p.newestFailFast = q.dials[n-1].failFast
 	}
 	return p
 }

@@ -52,7 +52,7 @@ func (b *balancer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 }
 
 // only is the evidence about the kubeconfig's server while it has no alternative.
-func only() silence.Evidence { return silence.Evidence{Direct: true} }
+func only() silence.HealthData { return silence.HealthData{Direct: true} }
 
 // burst sends n requests at once, and counts their statuses. An error is the status 0.
 func burst(t *testing.T, tr *httpclient.Transport, n int, r httpclient.Request) map[int]int {
@@ -81,7 +81,7 @@ func TestRequestsWaitForOpenConnectionsAtALimit(t *testing.T) {
 	for _, fresh := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			b, told := &balancer{limit: 10}, new(atomic.Int64)
-			tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: b.dial, Evidence: only, OnRefused: func() { told.Add(1) }})
+			tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: b.dial, HealthData: only, OnRefused: func() { told.Add(1) }})
 			defer tr.Close()
 			r := *get("/")
 			r.Fresh = fresh
@@ -110,7 +110,7 @@ func TestADeclinedDialIsNoLimit(t *testing.T) {
 			}
 			return conn, nil
 		}
-		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: dial, Evidence: only, OnRefused: func() { told.Add(1) }})
+		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: dial, HealthData: only, OnRefused: func() { told.Add(1) }})
 		defer tr.Close()
 		if got := burst(t, tr, 2, *get("/")); got[204] != 1 || got[0] != 1 || told.Load() != 0 {
 			t.Errorf("statuses %v and %d reports of a limit, want one answer, one error and no report", got, told.Load())
@@ -120,7 +120,7 @@ func TestADeclinedDialIsNoLimit(t *testing.T) {
 
 func TestAClosedPortFailsABurstAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: new(balancer).dial, Evidence: only})
+		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: new(balancer).dial, HealthData: only})
 		defer tr.Close()
 		began := time.Now()
 		if got := burst(t, tr, 40, *get("/")); got[0] != 40 || time.Since(began) > time.Millisecond {
@@ -132,7 +132,7 @@ func TestAClosedPortFailsABurstAtOnce(t *testing.T) {
 func TestRequestsShareADialToAServerThatIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &balancer{delay: time.Hour}
-		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: b.dial, Evidence: func() silence.Evidence { return silence.Evidence{Direct: true, Down: true} }})
+		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: b.dial, HealthData: func() silence.HealthData { return silence.HealthData{Direct: true, Down: true} }})
 		defer tr.Close()
 		began := time.Now()
 		got := burst(t, tr, 200, *get("/"))
@@ -144,15 +144,15 @@ func TestRequestsShareADialToAServerThatIsDown(t *testing.T) {
 }
 
 func TestASlowDialIsAwaitedOnlyWithoutAnotherWay(t *testing.T) {
-	for impatient, want := range map[bool]int{false: 204, true: 0} {
+	for failFast, want := range map[bool]int{false: 204, true: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			b := &balancer{limit: 10, delay: 8 * time.Second}
-			tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: b.dial, Evidence: only})
+			tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: b.dial, HealthData: only})
 			defer tr.Close()
 			r := *get("/")
-			r.Impatient = impatient
+			r.FailFast = failFast
 			if got := burst(t, tr, 1, r); got[want] != 1 {
-				t.Errorf("impatient %t: statuses %v, want %d", impatient, got, want)
+				t.Errorf("impatient %t: statuses %v, want %d", failFast, got, want)
 			}
 		})
 	}

@@ -56,7 +56,7 @@ type choiceInput struct {
 	pool    poolState
 	http2   h2client.State
 	offered bool // new connections offer HTTP/2
-	health  silence.Evidence
+	health  silence.HealthData
 }
 
 // requestState describes a request, and how far it has come.
@@ -69,7 +69,7 @@ type requestState struct {
 	longRunning bool // it has no timeout, so it would wait for ever on a dead connection
 	fresh       bool // see [Request.Fresh]
 	upgrade     bool
-	impatient   bool // see [Request.Impatient]
+	failFast    bool // see [Request.FailFast]
 	dial        dialState
 }
 
@@ -97,7 +97,7 @@ type poolState struct {
 
 	dials                  int       // how many are unfinished
 	oldestDial, newestDial time.Time // when those began
-	newestImpatient        bool
+	newestFailFast         bool
 	maxDialsReached        bool
 	dialTimeout            time.Duration
 
@@ -196,7 +196,7 @@ func (in *choiceInput) usePool() connAction {
 			return actionQueue
 		}
 		return actionReuse
-	case p.maxDialsReached, seemsDown && in.within(joinDialWithin, p.newestDial) && p.newestImpatient == r.impatient:
+	case p.maxDialsReached, seemsDown && in.within(joinDialWithin, p.newestDial) && p.newestFailFast == r.failFast:
 		return actionJoinDial
 	}
 	return actionDial
@@ -286,10 +286,10 @@ func (in *choiceInput) mustDial() bool {
 }
 
 // canFailOver reports whether another server or host could take the request.
-func (in *choiceInput) canFailOver() bool { return in.health.Alternative || in.request.impatient }
+func (in *choiceInput) canFailOver() bool { return in.health.Alternative || in.request.failFast }
 
 // slow reports whether a wait that began at the given time is long enough to try something else.
-func (in *choiceInput) slow(began time.Time) bool { return !in.within(in.health.Patience(), began) }
+func (in *choiceInput) slow(began time.Time) bool { return !in.within(in.health.DialWait(), began) }
 
 // within reports whether t is less than d ago.
 func (in *choiceInput) within(d time.Duration, t time.Time) bool {

@@ -23,7 +23,7 @@ func TestChooseConn(t *testing.T) {
 		longRunning fact = func(in *choiceInput) { in.request.longRunning = true }
 		fresh       fact = func(in *choiceInput) { in.request.fresh = true }
 		upgrade     fact = func(in *choiceInput) { in.request.upgrade, in.request.shareable = true, false }
-		impatient   fact = func(in *choiceInput) { in.request.impatient = true }
+		failFast    fact = func(in *choiceInput) { in.request.failFast = true }
 		pending     fact = func(in *choiceInput) { in.request.dial, in.pool.lastDial = dialPending, in.request.began }
 		succeeded   fact = func(in *choiceInput) { in.request.dial = dialSucceeded }
 		timedOut    fact = func(in *choiceInput) { in.request.dial = dialFailed }
@@ -158,8 +158,8 @@ func TestChooseConn(t *testing.T) {
 	check("a failed dial waits for a stale connection", actionWait, stale, pinged(9*s), timedOut)
 	check("a failed dial fails without HTTP/2", actionFail, closed, refused)
 	check("a failed dial fails over to a server", actionFail, busy, other, refused, frame(0))
-	check("a failed dial fails over to a host", actionFail, impatient, stale, pinged(0), refused)
-	check("a live connection is better than another host", actionUseHTTP2, busy, impatient, refused)
+	check("a failed dial fails over to a host", actionFail, failFast, stale, pinged(0), refused)
+	check("a live connection is better than another host", actionUseHTTP2, busy, failFast, refused)
 	check("a rejected dial does not fail over", actionUseHTTP2, busy, other, rejected)
 
 	check("a read does not add to a backlog of dials", actionUseHTTP2, busy, dials(16, 300*ms), frame(299*ms))
@@ -189,5 +189,5 @@ func TestChooseConn(t *testing.T) {
 	check("requests share a dial to a DOWN server", actionJoinDial, closed, down, dials(1, 0))
 	check("they do not if it is back", actionDial, closed, down, connected, dials(1, 0))
 	check("they do not share an old dial", actionDial, closed, down, dials(1, 500*ms))
-	check("they do not share one with another timeout", actionDial, closed, down, impatient, dials(1, 0))
+	check("they do not share one with another timeout", actionDial, closed, down, failFast, dials(1, 0))
 }

@@ -92,15 +92,15 @@ func (c *conn) stillIdle() bool {
 	return n == 0 && err == h1wire.ErrWouldBlock
 }
 
-// dial makes a connection, TLS included. See [Request.Impatient].
-func (t *Transport) dial(ctx context.Context, impatient bool) (*conn, *Error) {
+// dial makes a connection, TLS included. See [Request.FailFast].
+func (t *Transport) dial(ctx context.Context, failFast bool) (*conn, *Error) {
 	generation := t.currentGeneration()
 	t.dials.Add(1)
-	evidence := t.o.Evidence
-	if impatient {
-		evidence = func() silence.Evidence { return silence.Evidence{Alternative: true, Setup: t.o.Evidence().Setup} }
+	healthData := t.o.HealthData
+	if failFast {
+		healthData = func() silence.HealthData { return silence.HealthData{Alternative: true, Setup: t.o.HealthData().Setup} }
 	}
-	nc, err := evidence.Dial(ctx, t.o.DialTimeout, func(ctx context.Context) (net.Conn, error) { return t.o.Dial(ctx, "tcp", t.o.Address) })
+	nc, err := healthData.Dial(ctx, t.o.DialTimeout, func(ctx context.Context) (net.Conn, error) { return t.o.Dial(ctx, "tcp", t.o.Address) })
 	if err != nil {
 		return nil, &Error{Phase: PhaseDial, Addr: t.o.Address, Err: ended(ctx, err)}
 	}
@@ -112,7 +112,7 @@ func (t *Transport) dial(ctx context.Context, impatient bool) (*conn, *Error) {
 	}
 	if t.o.TLS != nil {
 		tc := tls.Client(c.sock, t.o.TLS)
-		if err := evidence.Handshake(ctx, tc, t.o.HandshakeTimeout); err != nil {
+		if err := healthData.Handshake(ctx, tc, t.o.HandshakeTimeout); err != nil {
 			err = ended(ctx, c.withKillCause(err))
 			t.discard(c, false)
 			return nil, &Error{Phase: PhaseHandshake, Addr: t.o.Address, Err: err}

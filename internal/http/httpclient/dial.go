@@ -10,10 +10,10 @@ import (
 
 // dialing is an HTTP/1.1 connection that is being opened.
 type dialing struct {
-	began     time.Time
-	impatient bool
-	cancel    context.CancelFunc
-	waiters   int // guarded by Transport.mu
+	began    time.Time
+	failFast bool
+	cancel   context.CancelFunc
+	waiters  int // guarded by Transport.mu
 }
 
 // dialHistory says how the pool has fared recently.
@@ -27,14 +27,14 @@ type dialHistory struct {
 var dialGuard = guard.At("connection to an API server")
 
 // beginDial makes a connection in the background. t.mu is held.
-func (t *Transport) beginDial(impatient bool) {
+func (t *Transport) beginDial(failFast bool) {
 	ctx, cancel := context.WithCancel(context.Background())
-	d := &dialing{began: time.Now(), impatient: impatient, cancel: cancel}
+	d := &dialing{began: time.Now(), failFast: failFast, cancel: cancel}
 	t.queue.dials = append(t.queue.dials, d)
 	t.queue.lastDial = d.began
 	var c *conn
 	err := &Error{Phase: PhaseDial, Addr: t.o.Address, Err: guard.ErrPanicked}
-	dialGuard.Go(func() { c, err = t.dial(ctx, impatient) }, func() { t.dialed(d, c, err, ctx.Err() != nil) }, cancel)
+	dialGuard.Go(func() { c, err = t.dial(ctx, failFast) }, func() { t.dialed(d, c, err, ctx.Err() != nil) }, cancel)
 }
 
 // dialed gives a new connection to the first request that waits for it, or an error to all of them.

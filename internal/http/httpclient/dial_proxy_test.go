@@ -76,7 +76,7 @@ func socksServer(t *testing.T, user, password string, tunnels *sync.WaitGroup) s
 }
 
 func serveSOCKS(t *testing.T, c net.Conn, user, password string, tunnels *sync.WaitGroup) {
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(waitLimit))
 	take := func(n int) []byte {
 		b := make([]byte, n)
 		_, _ = io.ReadFull(c, b)

@@ -29,7 +29,7 @@ func firstHangs(b *balancer) httpclient.DialFunc {
 func TestFurtherDialsBesideOneThatHangsAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refusing := new(balancer)
-		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: firstHangs(refusing), Evidence: only})
+		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: firstHangs(refusing), HealthData: only})
 		defer tr.Close()
 		burst(t, tr, 1, *get("/"))
 		if n := refusing.dials.Load(); n == 0 || n > int64(silence.SlowDial/silence.QuickDial) {
@@ -41,7 +41,7 @@ func TestFurtherDialsBesideOneThatHangsAreFew(t *testing.T) {
 func TestARequestForANewConnectionTakesThatOfAFurtherDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &balancer{limit: 1000}
-		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: firstHangs(b), Evidence: only})
+		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: firstHangs(b), HealthData: only})
 		defer tr.Close()
 		r, began := *get("/"), time.Now()
 		r.Fresh = true
@@ -54,8 +54,8 @@ func TestARequestForANewConnectionTakesThatOfAFurtherDial(t *testing.T) {
 
 func TestADialThatAnotherRequestHasGivenUpFailsNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		down := func() silence.Evidence { return silence.Evidence{Direct: true, Down: true} }
-		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: firstHangs(&balancer{limit: 1}), Evidence: down})
+		down := func() silence.HealthData { return silence.HealthData{Direct: true, Down: true} }
+		tr := httpclient.New(httpclient.Options{Address: "api:80", Dial: firstHangs(&balancer{limit: 1}), HealthData: down})
 		defer tr.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()

@@ -43,7 +43,7 @@ func (t *Transport) Finishing() bool { return t.http2.Finishing() }
 
 // dialHTTP2 opens a TLS connection on which the server has chosen HTTP/2.
 func (t *Transport) dialHTTP2(ctx context.Context) (net.Conn, error) {
-	conn, err := t.o.Evidence.Dial(ctx, t.o.DialTimeout, func(ctx context.Context) (net.Conn, error) {
+	conn, err := t.o.HealthData.Dial(ctx, t.o.DialTimeout, func(ctx context.Context) (net.Conn, error) {
 		return t.o.Dial(ctx, "tcp", t.o.Address)
 	})
 	if err != nil {
@@ -53,7 +53,7 @@ func (t *Transport) dialHTTP2(ctx context.Context) (net.Conn, error) {
 	config.NextProtos = []string{"h2", "http/1.1"}
 	config.ClientSessionCache = nil
 	secure := tls.Client(newHTTP2Socket(conn), config)
-	if err := t.o.Evidence.Handshake(ctx, secure, t.o.HandshakeTimeout); err != nil {
+	if err := t.o.HealthData.Handshake(ctx, secure, t.o.HandshakeTimeout); err != nil {
 		conn.Close()
 		return nil, t.http2DialError(ctx, PhaseHandshake, err)
 	}

@@ -22,7 +22,7 @@ func offeringHTTP2(t *testing.T, accepted bool) *httpclient.Transport {
 		}
 		_, _ = io.WriteString(w, r.Proto+" "+r.RemoteAddr)
 	}, func(s *httptest.Server) { s.EnableHTTP2 = accepted }).transport(t, func(o *httpclient.Options) {
-		o.HTTP2, o.Evidence = true, func() silence.Evidence { return silence.Evidence{Prompt: time.Minute} }
+		o.HTTP2, o.HealthData = true, func() silence.HealthData { return silence.HealthData{Prompt: time.Minute} }
 	})
 }
 

@@ -39,7 +39,7 @@ func TestAnInterimResponseIdentifiesTheFinalOne(t *testing.T) {
 		http2 := protocol != "HTTP/1.1"
 		tr := newServer(t, respondAfterInterim, func(s *httptest.Server) { s.EnableHTTP2 = http2 }).transport(t, func(o *httpclient.Options) {
 			o.HTTP2 = http2
-			o.Evidence = func() silence.Evidence { return silence.Evidence{Prompt: time.Minute} }
+			o.HealthData = func() silence.HealthData { return silence.HealthData{Prompt: time.Minute} }
 		})
 		for query, want := range map[string]struct {
 			err      error

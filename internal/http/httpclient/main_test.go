@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 }
 
 // patience bounds what a test waits for; only a failing test waits that long.
-const patience = 20 * time.Second
+const waitLimit = 20 * time.Second
 
 // server is a real net/http server over TLS, with its connections' ends
 // observable.
@@ -103,7 +103,7 @@ func rawServer(t testing.TB, handle func(n int, c *rawConn)) httpclient.Options 
 			}
 			wg.Go(func() {
 				defer func() { _ = c.Close() }()
-				_ = c.SetDeadline(time.Now().Add(patience))
+				_ = c.SetDeadline(time.Now().Add(waitLimit))
 				handle(n, &rawConn{Conn: c, in: bufio.NewReader(c)})
 			})
 		}
@@ -123,7 +123,7 @@ func pipeServer(t testing.TB, handle func(c *rawConn)) httpclient.Options {
 		client, c := net.Pipe()
 		wg.Go(func() {
 			defer func() { _ = c.Close() }()
-			_ = c.SetDeadline(time.Now().Add(patience))
+			_ = c.SetDeadline(time.Now().Add(waitLimit))
 			handle(&rawConn{Conn: c, in: bufio.NewReader(c)})
 		})
 		return client, nil
@@ -180,7 +180,7 @@ func readAll(t testing.TB, resp *http.Response) string {
 // wait fails the test when nothing comes from c in time.
 func wait[T any](t testing.TB, c <-chan T, what string) T {
 	t.Helper()
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(waitLimit)
 	defer timer.Stop()
 	var v T
 	select {

@@ -50,8 +50,8 @@ type Options struct {
 	OnLost func()
 	// HandshakeTimeout bounds the TLS handshake if the request has an alternative. Default 3 s.
 	HandshakeTimeout time.Duration
-	// Evidence decides how long to wait for an unresponsive upstream. Default: [silence.Impatient].
-	Evidence silence.Source
+	// HealthData decides how long to wait for an unresponsive upstream. Default: [silence.FailFast].
+	HealthData silence.Source
 	// HeaderTimeout bounds the wait for a response's headers, counted from the end of the request, and each
 	// write's stall. Default 65 s; negative: none. Request.HeaderTimeout overrides it.
 	HeaderTimeout time.Duration
@@ -79,8 +79,8 @@ func (o Options) withDefaults() Options {
 	if o.MaxHeaderBytes <= 0 {
 		o.MaxHeaderBytes = DefaultMaxHeaderBytes
 	}
-	if o.Evidence == nil {
-		o.Evidence = silence.Impatient
+	if o.HealthData == nil {
+		o.HealthData = silence.FailFast
 	}
 	if o.OnRefused == nil {
 		o.OnRefused = func() {}

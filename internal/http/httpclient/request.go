@@ -46,9 +46,9 @@ type Request struct {
 
 	// HeaderTimeout overrides Options.HeaderTimeout; negative: none.
 	HeaderTimeout time.Duration
-	// Impatient says that the client has another way to the cluster, so that a new connection
+	// FailFast says that the client has another way to the cluster, so that a new connection
 	// never takes longer than Options.DialTimeout and Options.HandshakeTimeout.
-	Impatient bool
+	FailFast bool
 	// Shareable says that the request may share a connection with those of other clients, which
 	// allows it to use HTTP/2 unless it has a Body.
 	Shareable bool

@@ -34,7 +34,7 @@ func (c *conn) limitSilence() {
 
 func (c *conn) checkSilence() {
 	active := c.sock.opened.Add(time.Duration(c.sock.active.Load()))
-	if wait := c.t.o.Evidence().ConnectionWait(active); wait <= 0 {
+	if wait := c.t.o.HealthData().ConnectionWait(active); wait <= 0 {
 		c.kill(errSilent)
 	} else if timer := c.silenceTimer.Load(); timer != nil {
 		timer.Reset(min(wait, c.keepOpen(active)))

@@ -21,8 +21,8 @@ import (
 func silentAfter(pieces ...string) httpclient.Options {
 	since := time.Now()
 	return httpclient.Options{
-		Address:  "api:443",
-		Evidence: func() silence.Evidence { return silence.Evidence{SilentSince: since} },
+		Address:    "api:443",
+		HealthData: func() silence.HealthData { return silence.HealthData{SilentSince: since} },
 		Dial: func(context.Context, string, string) (net.Conn, error) {
 			client, server := net.Pipe()
 			go func() {
@@ -60,13 +60,13 @@ func TestARequestEnds45SecondsAfterTheLastSignOfLife(t *testing.T) {
 }
 
 func TestAClientWithAnotherHostDoesNotWaitForAHandshake(t *testing.T) {
-	for impatient, want := range map[bool]time.Duration{false: 45 * time.Second, true: 3 * time.Second} {
+	for failFast, want := range map[bool]time.Duration{false: 45 * time.Second, true: 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			o, began := silentAfter(), time.Now()
 			o.TLS = new(tls.Config)
-			_, err := newTransport(t, o).Do(t.Context(), &httpclient.Request{Method: "POST", Target: "/", Host: "a", Impatient: impatient})
+			_, err := newTransport(t, o).Do(t.Context(), &httpclient.Request{Method: "POST", Target: "/", Host: "a", FailFast: failFast})
 			if took := time.Since(began); took != want || !asError(t, err).NothingWritten() {
-				t.Errorf("impatient %t: %v after %v, want a failed handshake after %v", impatient, err, took, want)
+				t.Errorf("impatient %t: %v after %v, want a failed handshake after %v", failFast, err, took, want)
 			}
 		})
 	}

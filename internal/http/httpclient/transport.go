@@ -44,7 +44,7 @@ func New(o Options) *Transport {
 	t := &Transport{o: o.withDefaults(), conns: make(map[*conn]struct{})}
 	t.idleTimer = idleSweepGuard.After(time.Hour, t.sweep)
 	t.idleTimer.Stop()
-	t.http2 = h2client.New(t.dialHTTP2, t.o.Evidence)
+	t.http2 = h2client.New(t.dialHTTP2, t.o.HealthData)
 	t.http2.OnLost = t.o.OnLost
 	return t
 }

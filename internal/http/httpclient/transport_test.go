@@ -524,10 +524,10 @@ func TestCancelReachesTheServerAtOnce(t *testing.T) {
 				t.Errorf("error %v in phase %v", e, e.Phase)
 			}
 			from := wait(t, canceled, "the cancellation")
-			if took := wait(t, ended, "the server's context").Sub(from); took > patience/2 {
+			if took := wait(t, ended, "the server's context").Sub(from); took > waitLimit/2 {
 				t.Errorf("the server noticed after %v", took)
 			}
-			if took := back.Sub(from); took > patience/2 {
+			if took := back.Sub(from); took > waitLimit/2 {
 				t.Errorf("the caller waited for %v", took)
 			}
 		})
@@ -654,7 +654,7 @@ func TestManyAtOnceGetTheirOwnAnswers(t *testing.T) {
 	}
 	wg.Wait()
 	// A dial can outlast its request. Its connection is open shortly before it is idle, and a lost one never is.
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitLimit)
 	for st := tr.Stats(); st.Open != st.Idle; st = tr.Stats() {
 		if time.Now().After(deadline) {
 			t.Fatalf("connections are lost: %+v", st)

@@ -19,13 +19,13 @@ func TestRequestsThatWaitForADial(t *testing.T) {
 	refused := errors.New("refused")
 	for name, test := range map[string]struct {
 		dial      error
-		patience  time.Duration
+		waitLimit time.Duration
 		want      error
 		mostDials int64
 	}{
-		"take the connections that have become idle": {patience: time.Hour, mostDials: 25},
-		"fail with the dial that they waited for":    {dial: refused, patience: time.Hour, want: refused, mostDials: 2},
-		"end with their contexts":                    {patience: time.Millisecond, want: context.DeadlineExceeded, mostDials: 50},
+		"take the connections that have become idle": {waitLimit: time.Hour, mostDials: 25},
+		"fail with the dial that they waited for":    {dial: refused, waitLimit: time.Hour, want: refused, mostDials: 2},
+		"end with their contexts":                    {waitLimit: time.Millisecond, want: context.DeadlineExceeded, mostDials: 50},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestRequestsThatWaitForADial(t *testing.T) {
 					return near, nil
 				}})
 				defer tr.Close()
-				ctx, cancel := context.WithTimeout(t.Context(), test.patience)
+				ctx, cancel := context.WithTimeout(t.Context(), test.waitLimit)
 				defer cancel()
 				var all sync.WaitGroup
 				for range 50 {

@@ -27,7 +27,7 @@ func (c resetting) Write(p []byte) (int, error) {
 func TestOneDeadConnectionCostsOneWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, dead := &balancer{limit: 20}, new(atomic.Bool)
-		tr := httpclient.New(httpclient.Options{Address: "api:80", Evidence: only, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		tr := httpclient.New(httpclient.Options{Address: "api:80", HealthData: only, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := b.dial(ctx, network, address)
 			if dead.Load() {
 				return c, err

@@ -42,15 +42,15 @@ func TestTwoCommandsAtOnceLoseNeitherChange(t *testing.T) {
 }
 
 func TestCommandsExcludeEachOtherWhileTheCAKeyChanges(t *testing.T) {
-	impatient, cancel := context.WithCancel(t.Context())
+	failFast, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, file := earlierInstallation(t)
 	key := beside(file, authority.KeyFile)
 	for _, change := range []string{"created", "replaced"} {
-		first := must(editConfig(impatient, file))
+		first := must(editConfig(failFast, file))
 		os.Remove(key)
 		write(t, key, change)
-		if second, err := editConfig(impatient, file); err == nil {
+		if second, err := editConfig(failFast, file); err == nil {
 			second.unlock()
 			t.Errorf("a second command runs once the key is %s", change)
 		}
@@ -152,15 +152,15 @@ func TestFilesAreReplacedAtomicallyWithTheirOwnerModeAndSymlink(t *testing.T) {
 }
 
 func TestCommandsExcludeEachOtherThroughASymlink(t *testing.T) {
-	impatient, cancel := context.WithCancel(t.Context())
+	failFast, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, file := earlierInstallation(t)
 	link := filepath.Join(t.TempDir(), "config.yaml")
 	if err := os.Symlink(file, link); err != nil {
 		t.Fatal(err)
 	}
-	defer must(editConfig(impatient, file)).unlock()
-	if _, err := editConfig(impatient, link); !errors.Is(err, errBusy) {
+	defer must(editConfig(failFast, file)).unlock()
+	if _, err := editConfig(failFast, link); !errors.Is(err, errBusy) {
 		t.Errorf("a second command gets %v", err)
 	}
 }

@@ -127,7 +127,7 @@ func (d damage) addOfCredential(problem error, c auth.CredentialConfig) {
 	if d.hasAny(cas) || d.hasAny(files) || slices.ContainsFunc(c.Files(), unreadable) {
 		return
 	}
-	if errors.As(problem, new(*keptcontext.DoubtError)) {
+	if errors.As(problem, new(*keptcontext.AmbiguousError)) {
 		if k, err := kubeconfigfile.Load(files[0]); err == nil && len(k.Contexts) > 0 && len(k.AuthInfos) > 0 {
 			return // the file is whole, and only the choice of its context is in doubt
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCommandsExcludeEachOtherWithAndWithoutTheCAKey(t *testing.T) {
-	impatient, cancel := context.WithCancel(t.Context())
+	failFast, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, file := range []string{authority.KeyFile, "config.yaml"} {
 		t.Run(file, func(t *testing.T) {
@@ -20,11 +20,11 @@ func TestCommandsExcludeEachOtherWithAndWithoutTheCAKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 2 {
-				unlock, err := lockClusters(impatient, filepath.Join(dir, "config.yaml"))
+				unlock, err := lockClusters(failFast, filepath.Join(dir, "config.yaml"))
 				if err != nil {
 					t.Fatal(err)
 				}
-				_, err = lockClusters(impatient, filepath.Join(dir, "config.yaml"))
+				_, err = lockClusters(failFast, filepath.Join(dir, "config.yaml"))
 				unlock()
 				if err == nil || !strings.HasSuffix(err.Error(), "is running: try again") {
 					t.Errorf("the second command: %v", err)

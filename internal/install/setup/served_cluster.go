@@ -20,7 +20,7 @@ import (
 // serverOf returns the server in the kubeconfig of a configuration's cluster.
 func serverOf(c *config.Cluster) (*api.Cluster, error) {
 	k, err := source.Kubeconfig(c.Kubeconfig).Read()
-	if errors.As(err, new(*keptcontext.DoubtError)) {
+	if errors.As(err, new(*keptcontext.AmbiguousError)) {
 		return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 	}
 	if err == nil {

@@ -19,7 +19,7 @@ func (s Server) IsListed(ctx context.Context, addresses []string) bool {
 	if ip, err := netip.ParseAddr(s.URL.Hostname()); err == nil {
 		ips = append(ips, ip)
 	} else if s.Lookup != nil {
-		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
 		ips, _ = s.Lookup(ctx, "ip", s.URL.Hostname()) // a name that does not resolve is not listed
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// examineTimeout bounds the examination of the addresses, which are examined in parallel.
-const examineTimeout = 2 * time.Second
+// checkTimeout bounds the examination of the addresses, which are examined in parallel.
+const checkTimeout = 2 * time.Second
 
 // Server is the kubeconfig's server, and how to connect to it.
 type Server struct {
@@ -41,7 +41,7 @@ func (s Server) Foreign(ctx context.Context, addresses []string, previous bool) 
 	if slices.Contains(addresses, net.JoinHostPort(s.URL.Hostname(), s.port())) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	found := make([]certificateMatch, len(addresses))
 	var work sync.WaitGroup

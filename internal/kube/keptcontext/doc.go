@@ -18,5 +18,5 @@
 //     another cluster or user, because its author may have meant either. The same holds for an entry with a new path,
 //     if that file has the entry's earlier context too.
 //
-// Each refusal is a [*DoubtError], and ends when the entry names a context.
+// Each refusal is a [*AmbiguousError], and ends when the entry names a context.
 package keptcontext

@@ -82,10 +82,10 @@ func (f *kubeconfig) known() state {
 	return state{kept: records[f.path], lost: err}
 }
 
-// DoubtError says why no context of a kubeconfig is certain to be the right one. It quotes only names.
-type DoubtError struct{ path, reason string }
+// AmbiguousError says why no context of a kubeconfig is certain to be the right one. It quotes only names.
+type AmbiguousError struct{ path, reason string }
 
-func (e *DoubtError) Error() string {
+func (e *AmbiguousError) Error() string {
 	return fmt.Sprintf("kubeconfig %s: %s: %s", e.path, e.reason, Remedy)
 }
 
@@ -108,7 +108,7 @@ func (e *Entry) Read(path string) (*api.Config, error) {
 	}
 	kept, doubt := known.choose(k, e.name)
 	if doubt != "" {
-		return nil, &DoubtError{path, doubt}
+		return nil, &AmbiguousError{path, doubt}
 	}
 	if kept == nil {
 		return k, nil // the caller reports that it has no current context

@@ -84,7 +84,7 @@ func (h host) save(s *Set) {
 func (h host) context(e *Entry) string {
 	h.t.Helper()
 	k, err := e.Read(h.kubeconfig)
-	if errors.As(err, new(*DoubtError)) {
+	if errors.As(err, new(*AmbiguousError)) {
 		return refused
 	}
 	h.must(err)

@@ -141,7 +141,7 @@ func (f *kubeconfig) difference() *Difference {
 	return &Difference{Kubeconfig: f.path, Context: s.kept.Context, Current: s.current}
 }
 
-// Compare reads the kubeconfig at path, and returns its difference, or a [*DoubtError]. It returns neither for a
+// Compare reads the kubeconfig at path, and returns its difference, or a [*AmbiguousError]. It returns neither for a
 // file that is no valid kubeconfig, or that no entry names.
 func (s *Set) Compare(path string) (*Difference, error) {
 	path = filepath.Clean(path)
@@ -150,7 +150,7 @@ func (s *Set) Compare(path string) (*Difference, error) {
 		return nil, nil
 	}
 	for _, e := range s.entries[path] {
-		if _, err := e.Read(path); errors.As(err, new(*DoubtError)) {
+		if _, err := e.Read(path); errors.As(err, new(*AmbiguousError)) {
 			return nil, err
 		}
 	}

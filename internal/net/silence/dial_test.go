@@ -12,21 +12,21 @@ import (
 func TestDialTimeout(t *testing.T) {
 	const s = time.Second
 	for name, test := range map[string]struct {
-		evidence         Evidence
+		healthData       HealthData
 		alternativeAfter time.Duration
 		want             time.Duration
 	}{
-		"the kubeconfig's server gets client-go's time": {Evidence{Direct: true}, time.Hour, SlowDial},
-		"but not beside another server":                 {Evidence{Direct: true}, 0, QuickDial},
-		"and only until there is one":                   {Evidence{Direct: true}, 7 * s, 7 * s},
-		"another address does not":                      {Evidence{}, time.Hour, QuickDial},
-		"unless it is known to be slow":                 {Evidence{Setup: 3 * s}, 0, 9 * s},
+		"the kubeconfig's server gets client-go's time": {HealthData{Direct: true}, time.Hour, SlowDial},
+		"but not beside another server":                 {HealthData{Direct: true}, 0, QuickDial},
+		"and only until there is one":                   {HealthData{Direct: true}, 7 * s, 7 * s},
+		"another address does not":                      {HealthData{}, time.Hour, QuickDial},
+		"unless it is known to be slow":                 {HealthData{Setup: 3 * s}, 0, 9 * s},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				source := Source(func() Evidence {
-					e := test.evidence
+				source := Source(func() HealthData {
+					e := test.healthData
 					e.Alternative = time.Since(began) >= test.alternativeAfter
 					return e
 				})
@@ -37,7 +37,7 @@ func TestDialTimeout(t *testing.T) {
 				if took := time.Since(began); took != test.want || !errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("%v after %v, want a timeout after %v", err, took, test.want)
 				}
-				if slow := source().SlowToConnect(); slow != (test.evidence.Setup > 0) {
+				if slow := source().SlowToConnect(); slow != (test.healthData.Setup > 0) {
 					t.Errorf("SlowToConnect is %t", slow)
 				}
 			})

@@ -1,6 +1,6 @@
 // Package silence computes the timeouts for unresponsive connections to an API server: for dials, TLS
 // handshakes, HTTP/2 pings and TCP. Package health detects unresponsive servers, and supplies the
-// input as [Evidence].
+// input as [HealthData].
 //
 // Timeouts are short only if there is an alternative: another server, or a new connection to a server
 // that passes its probes. Otherwise they match those of kubectl proxy. A paused server is
@@ -61,15 +61,15 @@ const (
 	// Source: k8s.io/client-go, transport/cache.go.
 	slowHandshake = 10 * time.Second
 
-	// defaultDialWait is the default of [Evidence.Prompt].
+	// defaultDialWait is the default of [HealthData.Prompt].
 	defaultDialWait = 500 * time.Millisecond
 
 	// pollInterval is how often a running timeout is recomputed from new health data.
 	pollInterval = 500 * time.Millisecond
 )
 
-// Evidence is the health data of one server, from which its timeouts are computed.
-type Evidence struct {
+// HealthData is the health data of one server, from which its timeouts are computed.
+type HealthData struct {
 	// SilentSince is the time of the server's last activity if its probes time out, and zero
 	// otherwise.
 	SilentSince time.Time
@@ -93,28 +93,28 @@ type Evidence struct {
 
 // Allow adapts the timeout of an operation that includes a dial to slow networks. It returns limit, or
 // three times Setup if that is longer.
-func (e Evidence) Allow(limit time.Duration) time.Duration { return max(limit, 3*e.Setup) }
+func (e HealthData) Allow(limit time.Duration) time.Duration { return max(limit, 3*e.Setup) }
 
-// Patience returns how long a request waits for a dial before it uses an open connection: Prompt, or
+// DialWait returns how long a request waits for a dial before it uses an open connection: Prompt, or
 // 500 ms if that is zero.
-func (e Evidence) Patience() time.Duration { return cmp.Or(e.Prompt, defaultDialWait) }
+func (e HealthData) DialWait() time.Duration { return cmp.Or(e.Prompt, defaultDialWait) }
 
-// SlowToConnect reports whether dials usually exceed Patience, so that a request should use an open
+// SlowToConnect reports whether dials usually exceed DialWait, so that a request should use an open
 // connection without waiting.
-func (e Evidence) SlowToConnect() bool { return e.Setup > e.Patience() }
+func (e HealthData) SlowToConnect() bool { return e.Setup > e.DialWait() }
 
 // Source returns the current health data of one server. It must not block.
-type Source func() Evidence
+type Source func() HealthData
 
-// Impatient is the [Source] of a caller that has another server to try.
-func Impatient() Evidence { return Evidence{Alternative: true} }
+// FailFast is the [Source] of a caller that has another server to try.
+func FailFast() HealthData { return HealthData{Alternative: true} }
 
 // connectionFailed reports whether a connection that has been waiting since began is presumed dead,
 // because the server has responded on other connections for at least grace.
 //
 // After an outage, the server must also have been back for as long as the outage lasted. TCP
 // retransmits with exponential backoff, so a working connection can take that long to recover.
-func (e Evidence) connectionFailed(began time.Time, grace time.Duration) bool {
+func (e HealthData) connectionFailed(began time.Time, grace time.Duration) bool {
 	if e.AnsweringSince.IsZero() || !e.LastProbe.After(began) {
 		return false
 	}
@@ -124,7 +124,7 @@ func (e Evidence) connectionFailed(began time.Time, grace time.Duration) bool {
 
 // PingWait returns how long to wait for the acknowledgement of an HTTP/2 ping before calling PingWait
 // again. If the result is not positive, the ping has timed out.
-func (e Evidence) PingWait(sent time.Time) time.Duration {
+func (e HealthData) PingWait(sent time.Time) time.Duration {
 	// Probes time out later on a slow network, so the other server may only seem to be READY until then.
 	shouldFailOver := e.Alternative && time.Since(sent) >= e.Allow(PingAfter)
 	if shouldFailOver || e.connectionFailed(sent, PingAfter) {
@@ -136,7 +136,7 @@ func (e Evidence) PingWait(sent time.Time) time.Duration {
 // ConnectionWait returns how long to wait before checking an HTTP/1.1 connection again. active is when
 // it last carried bytes. If the result is not positive, the connection has timed out.
 // HTTP/1.1 has no pings, so the server's probes take their place.
-func (e Evidence) ConnectionWait(active time.Time) time.Duration {
+func (e HealthData) ConnectionWait(active time.Time) time.Duration {
 	if e.SilentSince.IsZero() {
 		return max(PingAfter, time.Until(active.Add(Limit)))
 	}
@@ -150,7 +150,7 @@ var timeoutGuard = guard.At("connection timeout")
 func (s Source) Dial(
 	ctx context.Context, quick time.Duration, dial func(context.Context) (net.Conn, error),
 ) (conn net.Conn, err error) {
-	err = s.withTimeout(ctx, quick, func(e Evidence, began time.Time) time.Duration {
+	err = s.withTimeout(ctx, quick, func(e HealthData, began time.Time) time.Duration {
 		if !e.Direct || e.Alternative {
 			return 0
 		}
@@ -170,7 +170,7 @@ func (s Source) Dial(
 // existing HTTP/2 connection.
 func (s Source) Handshake(ctx context.Context, conn *tls.Conn, quick time.Duration) error {
 	var deadline time.Time
-	return s.withTimeout(ctx, quick, func(e Evidence, began time.Time) time.Duration {
+	return s.withTimeout(ctx, quick, func(e HealthData, began time.Time) time.Duration {
 		// Only the first check considers other servers. If one becomes READY later, the health checks
 		// move the request.
 		canFailOver := deadline.IsZero() && e.Alternative
@@ -192,7 +192,7 @@ func (s Source) Handshake(ctx context.Context, conn *tls.Conn, quick time.Durati
 // cancels step when the result is not positive.
 func (s Source) withTimeout(
 	ctx context.Context, quick time.Duration,
-	remaining func(e Evidence, began time.Time) time.Duration, step func(context.Context) error,
+	remaining func(e HealthData, began time.Time) time.Duration, step func(context.Context) error,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -20,34 +20,34 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const second = time.Second
 
 // A history returns the health data of a server whose client began to wait at the given time.
-type history func(began time.Time) Evidence
+type history func(began time.Time) HealthData
 
-func unknown(time.Time) Evidence    { return Evidence{} }
-func vanished(t time.Time) Evidence { return Evidence{SilentSince: t} }
-func responding(t time.Time) Evidence {
-	return Evidence{AnsweringSince: t.Add(-time.Hour), LastProbe: time.Now()}
+func unknown(time.Time) HealthData    { return HealthData{} }
+func vanished(t time.Time) HealthData { return HealthData{SilentSince: t} }
+func responding(t time.Time) HealthData {
+	return HealthData{AnsweringSince: t.Add(-time.Hour), LastProbe: time.Now()}
 }
 
 // notProbedSince has responded to its latest probe, which was before the wait.
-func notProbedSince(t time.Time) Evidence {
-	return Evidence{AnsweringSince: t.Add(-time.Hour), LastProbe: t.Add(-second)}
+func notProbedSince(t time.Time) HealthData {
+	return HealthData{AnsweringSince: t.Add(-time.Hour), LastProbe: t.Add(-second)}
 }
 
 func backAfter(outage time.Duration) history {
-	return func(t time.Time) Evidence {
+	return func(t time.Time) HealthData {
 		if time.Since(t) < outage {
 			return vanished(t)
 		}
-		return Evidence{AnsweringSince: t.Add(outage), LastProbe: time.Now()}
+		return HealthData{AnsweringSince: t.Add(outage), LastProbe: time.Now()}
 	}
 }
 
 func replacedAfter(d time.Duration) history {
-	return func(t time.Time) Evidence { return Evidence{SilentSince: t, Alternative: time.Since(t) >= d} }
+	return func(t time.Time) HealthData { return HealthData{SilentSince: t, Alternative: time.Since(t) >= d} }
 }
 
 func unresponsiveBefore(d time.Duration) history {
-	return func(t time.Time) Evidence { return vanished(t.Add(-d)) }
+	return func(t time.Time) HealthData { return vanished(t.Add(-d)) }
 }
 
 type waitCase struct {
@@ -60,7 +60,7 @@ func measure(t *testing.T, cases map[string]waitCase, wait func(*testing.T, time
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				wait(t, began, func() Evidence { return c.server(began) })
+				wait(t, began, func() HealthData { return c.server(began) })
 				if took := time.Since(began); took != c.want {
 					t.Errorf("given up after %v, want %v", took, c.want)
 				}
@@ -87,7 +87,7 @@ func TestHTTP1ConnectionTimeout(t *testing.T) {
 	measure(t, map[string]waitCase{
 		"the server is silent":                     {vanished, Limit},
 		"the server was silent before the request": {unresponsiveBefore(time.Minute), Limit},
-		"the server answers probes for an hour": {func(t time.Time) Evidence {
+		"the server answers probes for an hour": {func(t time.Time) HealthData {
 			if time.Since(t) < time.Hour {
 				return responding(t)
 			}
@@ -102,7 +102,7 @@ func TestHTTP1ConnectionTimeout(t *testing.T) {
 
 func TestHandshakeTimeout(t *testing.T) {
 	measure(t, map[string]waitCase{
-		"the caller is impatient":                  {func(time.Time) Evidence { return Impatient() }, 3 * second},
+		"the caller is impatient":                  {func(time.Time) HealthData { return FailFast() }, 3 * second},
 		"another server is READY":                  {replacedAfter(0), 3 * second},
 		"another server is READY only later":       {replacedAfter(20 * second), Limit},
 		"the server answers on other connections":  {responding, 3 * second},
@@ -126,7 +126,7 @@ func TestAHandshakeEndsIfItsTimerPanics(t *testing.T) {
 	client, server := net.Pipe()
 	defer server.Close()
 	plant.At(t, "connection timeout")
-	err := Source(Impatient).Handshake(t.Context(), tls.Client(client, &tls.Config{ServerName: "a"}), time.Hour)
+	err := Source(FailFast).Handshake(t.Context(), tls.Client(client, &tls.Config{ServerName: "a"}), time.Hour)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("error %v, want a timeout", err)
 	}
@@ -135,7 +135,7 @@ func TestAHandshakeEndsIfItsTimerPanics(t *testing.T) {
 func TestAFailedHandshakeKeepsItsError(t *testing.T) {
 	client, server := net.Pipe()
 	server.Close()
-	err := Source(Impatient).Handshake(t.Context(), tls.Client(client, &tls.Config{ServerName: "a"}), time.Hour)
+	err := Source(FailFast).Handshake(t.Context(), tls.Client(client, &tls.Config{ServerName: "a"}), time.Hour)
 	if !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("error %v, want that of the connection", err)
 	}

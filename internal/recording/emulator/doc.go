@@ -1,6 +1,6 @@
-// Package terminal makes an untrusted program's terminal output safe to display. [Filter] keeps only text and
+// Package emulator makes an untrusted program's terminal output safe to display. [Filter] keeps only text and
 // drawing sequences, and [Margin] fits the result to a wider terminal. [Text] emulates the screen and keeps
-// only its text. [EscapeJSON] and [Quote] escape control characters.
+// only its text.
 //
 // # The text of a recording
 //
@@ -13,4 +13,4 @@
 //     steps of a progress bar.
 //   - A line's time is that of its last change.
 //   - Recorded input is not edited. The export marks it as input, and shows control keys like ^C.
-package terminal
+package emulator

@@ -1,7 +1,6 @@
-package terminal
+package emulator
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -147,30 +146,17 @@ func TestAWiderTerminalShowsTheSame(t *testing.T) {
 	}
 }
 
-func TestQuote(t *testing.T) {
-	got := Quote([]string{"sh", "-c", "echo a", "", "größe", "\x1b[2J\u202e", `a"b`, "\xff"})
-	if want := `sh -c "echo a" "" größe "\x1b[2J\u202e" "a\"b" "\xff"`; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
-}
-
-func FuzzTextAndJSON(f *testing.F) {
+func FuzzText(f *testing.F) {
 	for _, text := range dropped {
 		f.Add(text)
 	}
 	f.Add("ab\x1b[9D\x1b[9@\x1b[99P\x1b[9C\x1b[1K\x1b[9X\u202e\u2066\U000e0041\x7f")
 	hidden := func(r rune) bool { return !unicode.IsGraphic(r) }
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, line := range slices.Concat(linesOf(0, text), linesOf(3, text), []string{Quote([]string{text})}) {
+		for _, line := range slices.Concat(linesOf(0, text), linesOf(3, text)) {
 			if strings.ContainsFunc(line, hidden) {
 				t.Errorf("%q has the line %q", text, line)
 			}
-		}
-		document, _ := json.Marshal(text)
-		escaped := EscapeJSON(nil, document)
-		var got string
-		if err := json.Unmarshal(escaped, &got); err != nil || got != string([]rune(text)) || strings.ContainsFunc(string(escaped), hidden) {
-			t.Errorf("%q in JSON is %q: %v", text, escaped, err)
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/text/terminal"
+	"github.com/kuberelay/kuberelay/internal/recording/emulator"
 )
 
 // Player says how a recording is played.
@@ -27,9 +27,9 @@ const longestPause = 365 * 24 * time.Hour
 // Play replays a recording's output with its original timing, and passes only text and sequences that draw
 // on the screen. It returns nil when ctx ends. It always restores the terminal's state.
 func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
-	filter := terminal.Filter{KeepColumn: c.tty && p.Width > 0}
+	filter := emulator.Filter{KeepColumn: c.tty && p.Width > 0}
 	defer func() { _, _ = out.Write(filter.Restore()) }() // a closed output needs no restoring
-	margin := terminal.Margin{Width: p.Width}
+	margin := emulator.Margin{Width: p.Width}
 	fitted := p.Width > 0 && c.hasTerminal()
 	if fitted {
 		margin.Resize(c.size.width, c.size.height)

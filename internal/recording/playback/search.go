@@ -14,7 +14,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/kuberelay/kuberelay/internal/recording"
-	"github.com/kuberelay/kuberelay/internal/text/terminal"
+	"github.com/kuberelay/kuberelay/internal/recording/emulator"
 )
 
 // The parts of a recording in which a text is found.
@@ -78,7 +78,7 @@ func NewSearch(text string, ignoreCase bool) (*Search, error) {
 		case r == ' ':
 			blank = true
 			continue
-		case terminal.Columns(r) == 2 && pattern.Len() > 0:
+		case emulator.Columns(r) == 2 && pattern.Len() > 0:
 			pattern.WriteString(" *")
 		case blank:
 			pattern.WriteString(" +")
@@ -101,7 +101,7 @@ func visible(text string) string {
 		if r == '\t' || r == '\n' || r == '\r' {
 			return ' '
 		}
-		return terminal.Visible(r)
+		return emulator.Visible(r)
 	}, text)
 }
 
@@ -191,7 +191,7 @@ func (s *searching) search(entry *recording.BundleEntry) {
 
 func (s *searching) searchLines(c *Cast) error {
 	tails := make(map[string][]byte) // the ends of split lines, by InOutput or InInput
-	return c.textLines(func(in string, line terminal.Line) error {
+	return c.textLines(func(in string, line emulator.Line) error {
 		text := line.Text
 		if len(tails) > 0 {
 			text = append(tails[in], text...)

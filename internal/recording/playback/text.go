@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/kuberelay/kuberelay/internal/text/terminal"
+	"github.com/kuberelay/kuberelay/internal/recording/emulator"
 )
 
 // The line prefixes in a text export. Output gets its prefix only if it starts with one of these itself.
@@ -20,7 +20,7 @@ const (
 // maxTyped is where a line of input is broken, in bytes.
 const maxTyped = 64 << 10
 
-// ExportText writes a recording as lines without control characters: see [terminal.Text]. Input is
+// ExportText writes a recording as lines without control characters: see [emulator.Text]. Input is
 // not edited: its lines are marked, and have control characters in caret notation, such as ^C.
 func ExportText(out io.Writer, c *Cast) error { return exportText(out, c, false) }
 
@@ -30,7 +30,7 @@ func ExportTimedText(out io.Writer, c *Cast) error { return exportText(out, c, t
 func exportText(out io.Writer, c *Cast, timed bool) error {
 	w := bufio.NewWriterSize(out, 64<<10)
 	var text []byte
-	err := c.textLines(func(in string, line terminal.Line) error {
+	err := c.textLines(func(in string, line emulator.Line) error {
 		text = text[:0]
 		if timed {
 			text = append(c.started.Add(line.At).Local().AppendFormat(text, time.RFC3339), ' ')
@@ -49,15 +49,15 @@ func exportText(out io.Writer, c *Cast, timed bool) error {
 }
 
 // textLines passes each line of the screen and of the input to use, with InOutput or InInput, until use fails.
-func (c *Cast) textLines(use func(in string, line terminal.Line) error) (failed error) {
-	pass := func(in string) func(terminal.Line) {
-		return func(line terminal.Line) {
+func (c *Cast) textLines(use func(in string, line emulator.Line) error) (failed error) {
+	pass := func(in string) func(emulator.Line) {
+		return func(line emulator.Line) {
 			if failed == nil {
 				failed = use(in, line)
 			}
 		}
 	}
-	screen := terminal.Text{Line: pass(InOutput)}
+	screen := emulator.Text{Line: pass(InOutput)}
 	input := inputLines{line: pass(InInput)}
 	if c.hasTerminal() {
 		screen.Resize(c.size.width, c.size.height)
@@ -86,7 +86,7 @@ func (c *Cast) textLines(use func(in string, line terminal.Line) error) (failed 
 
 // inputLines collects input into lines.
 type inputLines struct {
-	line func(terminal.Line)
+	line func(emulator.Line)
 	keys []byte
 	last rune
 	at   time.Duration
@@ -103,7 +103,7 @@ func (t *inputLines) add(text string, at time.Duration) {
 		case r < ' ' || r == 0x7f:
 			t.keys = append(t.keys, '^', byte(r^0x40))
 		default:
-			t.keys = utf8.AppendRune(t.keys, terminal.Visible(r))
+			t.keys = utf8.AppendRune(t.keys, emulator.Visible(r))
 		}
 		t.last = r
 		if len(t.keys) >= maxTyped {
@@ -113,6 +113,6 @@ func (t *inputLines) add(text string, at time.Duration) {
 }
 
 func (t *inputLines) end(broken bool) {
-	t.line(terminal.Line{Text: t.keys, At: t.at, Broken: broken})
+	t.line(emulator.Line{Text: t.keys, At: t.at, Broken: broken})
 	t.keys = t.keys[:0]
 }

@@ -18,7 +18,7 @@ const Secret = "Bearer planted-credential"
 
 // patience allows for a busy machine: usually a panic comes at once, or with
 // the next round of a loop.
-const patience = time.Minute
+const waitLimit = time.Minute
 
 // A Panic is a planted panic.
 type Panic struct {
@@ -78,7 +78,7 @@ func in(t testing.TB, where string, runs int) *Panic {
 // Await returns when all planted panics have been recovered and reported.
 func (p *Panic) Await() {
 	p.t.Helper()
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(waitLimit)
 	defer limit.Stop()
 	select {
 	case <-p.done:

@@ -32,14 +32,14 @@ func (r *Relay) State(server int) (state admin.UpstreamStatus) {
 }
 
 // patience is for what takes milliseconds, but not on a busy machine.
-const patience = time.Minute
+const waitLimit = time.Minute
 
 // poll reports whether a condition becomes true within patience. The pauses grow to 100 ms:
 // many conditions read the whole status or all metrics, and would keep a core busy.
 func poll(holds func() bool) bool {
 	for began := time.Now(); !holds(); {
 		waited := time.Since(began)
-		if waited > patience {
+		if waited > waitLimit {
 			return false
 		}
 		<-time.After(min(5*time.Millisecond+waited/10, 100*time.Millisecond))
@@ -74,7 +74,7 @@ func (r *Relay) applied(s admin.UpstreamStatus) bool {
 func AwaitStatus(t testing.TB, d *daemon.Daemon, what string, holds func(admin.Status) bool) {
 	t.Helper()
 	if !poll(func() bool { return holds(d.Status()) }) {
-		t.Fatalf("not within %v: %s; status %+v", patience, what, d.Status())
+		t.Fatalf("not within %v: %s; status %+v", waitLimit, what, d.Status())
 	}
 }
 
@@ -88,6 +88,6 @@ func (r *Relay) Await(what string, holds func() bool) {
 func Eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	if !poll(holds) {
-		t.Fatalf("within %v: not %s", patience, what)
+		t.Fatalf("within %v: not %s", waitLimit, what)
 	}
 }

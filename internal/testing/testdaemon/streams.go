@@ -112,7 +112,7 @@ func (w *OpenWatch) WantEnd() {
 func (w *OpenWatch) WantOpen(send func()) {
 	w.t.Helper()
 	send()
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(waitLimit)
 	defer limit.Stop()
 	select {
 	case <-w.frames:

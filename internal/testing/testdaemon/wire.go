@@ -80,7 +80,7 @@ func newWire(t testing.TB, conn net.Conn) *Wire {
 
 // renewDeadline limits one step of a test, however long the test is.
 func (w *Wire) renewDeadline() {
-	_ = w.Conn.SetDeadline(time.Now().Add(patience)) // fails as the next read or write does
+	_ = w.Conn.SetDeadline(time.Now().Add(waitLimit)) // fails as the next read or write does
 }
 
 // Send writes bytes as they are, and sets the deadline for what comes in return.

@@ -1,3 +1,4 @@
+// Package terminal escapes the characters in untrusted text that a terminal would obey or hide.
 package terminal
 
 import (
@@ -9,6 +10,9 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 )
+
+// del is the first character after printable ASCII.
+const del = 0x7f
 
 // EscapeJSON appends a JSON document to a slice, with escapes for the characters that JSON allows in
 // strings but a terminal obeys or hides: DEL, C1 controls, bidirectional controls and other

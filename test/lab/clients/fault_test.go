@@ -77,7 +77,7 @@ func (r *relay) answers() map[*lab.Server]int {
 // revive restarts the API servers that were killed.
 func revive(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	for _, s := range upstreams {
 		if s.State() == lab.Dead {
@@ -135,7 +135,7 @@ func (r *relay) streams() map[*lab.Server]int {
 }
 
 func getJSON(url string, into any) error {
-	resp, err := (&http.Client{Timeout: patience}).Get(url)
+	resp, err := (&http.Client{Timeout: waitLimit}).Get(url)
 	if err != nil {
 		return err
 	}

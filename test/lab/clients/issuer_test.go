@@ -81,7 +81,7 @@ func (i *issuer) startNode(settings string) {
 	i.export("BROWSER", i.path("browser"))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(read(t, cluster.CAFile())))
-	i.browser = &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+	i.browser = &http.Client{Timeout: waitLimit, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
 	i.deleteCookies()
 }
 

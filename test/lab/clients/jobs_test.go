@@ -57,7 +57,7 @@ func TestClientCIJobs(t *testing.T) {
 			deploy("main", "second").finish(`deployment\S+ configured`)
 			r.checkFailover()
 			stranger := deploy("feature", "third")
-			if stranger.wait(patience) == nil {
+			if stranger.wait(waitLimit) == nil {
 				t.Fatalf("another branch may deploy:\n%s", stranger)
 			}
 			stranger.await(`must be logged in|provide credentials`)

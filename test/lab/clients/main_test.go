@@ -15,7 +15,7 @@ import (
 )
 
 // patience limits every wait.
-const patience = 3 * time.Minute
+const waitLimit = 3 * time.Minute
 
 var (
 	cluster *lab.Lab
@@ -107,4 +107,4 @@ func check(t *testing.T, err error) {
 }
 
 // eventually calls try until it returns nil.
-var eventually = polling.Schedule{Interval: 200 * time.Millisecond, Timeout: patience}.Retry
+var eventually = polling.Schedule{Interval: 200 * time.Millisecond, Timeout: waitLimit}.Retry

@@ -56,7 +56,7 @@ func TestClientsOfATeamBehindOneName(t *testing.T) {
 	operator.write("nginx.conf", "daemon off; master_process off; pid nginx.pid; events {} http { access_log off; client_body_temp_path temp; proxy_temp_path temp; "+
 		"fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;\n"+page("upstream kuberelay")+"}")
 	operator.start("PATH=$PATH:/usr/sbin; haproxy -db -f haproxy.cfg & nginx -e stderr -p $PWD -c nginx.conf & wait -n").until(func() error {
-		return operator.start("for p in 8443 8444 4443; do curl -ks https://" + shared + ":$p; done").wait(patience)
+		return operator.start("for p in 8443 8444 4443; do curl -ks https://" + shared + ":$p; done").wait(waitLimit)
 	})
 
 	p := person.onTerminal("KUBECONFIG=haproxy " + login + " --issuer=" + person.url + " --client-id=kuberelay")
@@ -97,7 +97,7 @@ kubectl --context=prod get configmap ` + mark)
 		awaitReadiness(t, hosts[stopped], "staging", http.StatusOK)
 		for _, port := range []string{"8443", "8444", "4443"} { // until the balancers use the host again
 			eventually(t, func() error {
-				return operator.start("curl -ks https://" + shared + ":" + port + "/back-at-" + port + "; grep back-at-" + port + " " + stopped + "/audit.jsonl").wait(patience)
+				return operator.start("curl -ks https://" + shared + ":" + port + "/back-at-" + port + "; grep back-at-" + port + " " + stopped + "/audit.jsonl").wait(waitLimit)
 			})
 		}
 	}

@@ -151,7 +151,7 @@ func (p *process) wait(limit time.Duration) error {
 // finish is like run, for a script that has been started.
 func (p *process) finish(patterns ...string) string {
 	p.t.Helper()
-	if err := p.wait(patience); err != nil {
+	if err := p.wait(waitLimit); err != nil {
 		p.t.Fatalf("%s: %v", p.script, err)
 	}
 	for _, pattern := range patterns {

@@ -185,7 +185,7 @@ func checkArrivals(t *testing.T, name string, log *lab.AuditTail) {
 }
 
 func readiness(host, cluster string) (code int, body string) {
-	answer, err := (&http.Client{Timeout: patience}).Get("http://" + host + ":9801/readyz?cluster=" + cluster)
+	answer, err := (&http.Client{Timeout: waitLimit}).Get("http://" + host + ":9801/readyz?cluster=" + cluster)
 	if err != nil {
 		return 0, err.Error()
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // patience is how long a command may take; the longest ones build kuberelay.
-const patience = 5 * time.Minute
+const waitLimit = 5 * time.Minute
 
 // shell is a terminal: a bash process that keeps its directory, variables and
 // jobs between commands.
@@ -71,13 +71,13 @@ func (s *shell) ask(text string) (string, error) {
 		line, err := s.answers.ReadString('\n')
 		answered <- answer{strings.TrimSpace(line), err}
 	}()
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(waitLimit)
 	defer timer.Stop()
 	select {
 	case a := <-answered:
 		return a.line, a.err
 	case <-timer.C:
-		return "", fmt.Errorf("it has not ended after %v", patience)
+		return "", fmt.Errorf("it has not ended after %v", waitLimit)
 	}
 }
 

@@ -234,7 +234,7 @@ func killAPIServers(t *testing.T, _ []route) {
 	for _, s := range cluster.Servers {
 		check(t, s.Kill())
 		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 			defer cancel()
 			check(t, s.Start(ctx))
 		})

@@ -66,7 +66,7 @@ func connectMany(t *testing.T, address string, count, downloads int) (answered i
 			if t.Cleanup(func() { conn.Close() }); i%50 != 0 {
 				defer conn.Close()
 			}
-			conn.SetDeadline(time.Now().Add(patience))
+			conn.SetDeadline(time.Now().Add(waitLimit))
 			size, wait := uint32(100), time.Duration(0)
 			if i%(count/downloads) == 1 {
 				size, wait = downloadSize, 3*time.Second

@@ -29,7 +29,7 @@ var (
 )
 
 // patience bounds each step. It allows for a busy machine.
-const patience = 2 * time.Minute
+const waitLimit = 2 * time.Minute
 
 func TestMain(m *testing.M) {
 	if len(os.Args) == 2 && os.Args[1] == serverArgument {
@@ -112,12 +112,12 @@ func sized[T any](short, long T) T {
 }
 
 func step(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-var eventually = polling.Schedule{Interval: 100 * time.Millisecond, Timeout: patience}.UntilTrue
+var eventually = polling.Schedule{Interval: 100 * time.Millisecond, Timeout: waitLimit}.UntilTrue
 
 // command returns a command whose home is a new directory.
 func command(t *testing.T, args ...string) *exec.Cmd {

@@ -122,7 +122,7 @@ func TestInACluster(t *testing.T) {
 // awaitPods waits until both pods have the StatefulSet's present template, and are ready.
 func (d desk) awaitPods() {
 	d.t.Helper()
-	d.run("kubectl -n kuberelay rollout status statefulset kuberelay --timeout=" + (2 * patience).String())
+	d.run("kubectl -n kuberelay rollout status statefulset kuberelay --timeout=" + (2 * waitLimit).String())
 	d.await("kubectl -n kuberelay get endpointslices -l kubernetes.io/service-name=kuberelay -o jsonpath={..conditions.ready}", "true true")
 	d.await("curl -s --max-time 5 --cacert tls.crt https://k8s.example.org/kuberelay/v1/login", "clientID") // kube-proxy has followed
 }
@@ -136,7 +136,7 @@ func startIssuer(t *testing.T) *fakeissuer.Issuer {
 	issuer := fakeissuer.New(t)
 	issuer.URL = "https://" + socket.Addr().String()
 	issuer.Claims = func(c map[string]any) { c["groups"], c["email_verified"] = []string{"engineering"}, true }
-	server := &http.Server{Handler: issuer, ReadHeaderTimeout: patience}
+	server := &http.Server{Handler: issuer, ReadHeaderTimeout: waitLimit}
 	go server.ServeTLS(socket, cert, key)
 	t.Cleanup(func() { server.Close() })
 	return issuer
@@ -150,7 +150,7 @@ func caller(t *testing.T, d desk, issuer *fakeissuer.Issuer, name string) func(l
 	roots.AppendCertsFromPEM([]byte(read(t, d.dir+"/tls.crt")))
 	clients := map[bool]*http.Client{}
 	for _, lasting := range []bool{false, true} {
-		clients[lasting] = &http.Client{Timeout: patience, Transport: &http.Transport{
+		clients[lasting] = &http.Client{Timeout: waitLimit, Transport: &http.Transport{
 			DialContext: dialFromNewPort, TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: lasting, DisableKeepAlives: !lasting,
 		}}
 		t.Cleanup(clients[lasting].CloseIdleConnections)
@@ -216,7 +216,7 @@ func TestAKubeletsLoadBalancer(t *testing.T) {
 	restartKubelet := func(kubeconfig string) {
 		cluster.Node.KillKubelet()
 		cluster.Node.Kubeconfig = kubeconfig
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		check(t, cluster.Node.StartKubelet(ctx))
 	}

@@ -48,7 +48,7 @@ func openWindow(t *testing.T, cmd *exec.Cmd, columns int) *window {
 func (w *window) converse(keys, until string) {
 	w.t.Helper()
 	w.pty.WriteString(keys)
-	w.pty.SetReadDeadline(time.Now().Add(patience))
+	w.pty.SetReadDeadline(time.Now().Add(waitLimit))
 	for buffer := make([]byte, 4096); !strings.Contains(w.unread, until); {
 		n, err := w.pty.Read(buffer)
 		if w.unread += string(buffer[:n]); err != nil {
@@ -154,7 +154,7 @@ func TestRecordsSayWhatTheNodeReports(t *testing.T) {
 			output, err := cmd.StdoutPipe()
 			check(t, err)
 			check(t, cmd.Start())
-			check(t, output.(*os.File).SetReadDeadline(time.Now().Add(patience)))
+			check(t, output.(*os.File).SetReadDeadline(time.Now().Add(waitLimit)))
 			_, err = io.ReadFull(output, make([]byte, len(tc.text)))
 			check(t, err)
 			fmt.Fprintln(input)

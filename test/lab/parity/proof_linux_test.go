@@ -19,11 +19,11 @@ func (n *network) proveLimit() {
 		conn, err := n.dial(firstAddress + ":443")
 		if err == nil {
 			defer conn.Close()
-			patience := requestTimeout
+			waitLimit := requestTimeout
 			if i == connectionLimit {
-				patience = time.Second
+				waitLimit = time.Second
 			}
-			conn.SetDeadline(time.Now().Add(patience))
+			conn.SetDeadline(time.Now().Add(waitLimit))
 			err = tls.Client(conn, config).Handshake()
 		}
 		if (err == nil) != (i < connectionLimit) {

@@ -15,7 +15,7 @@ func (h *host) follow(lines ...string) (output string) {
 // awaitOutput waits until a script prints a text, whatever its exit code is.
 func (h *host) awaitOutput(script, text string) {
 	h.t.Helper()
-	h.await(text+" from "+script+" on "+h.name, patience, func() string {
+	h.await(text+" from "+script+" on "+h.name, waitLimit, func() string {
 		if out, _ := h.try(script); !strings.Contains(out, text) {
 			return "it prints:\n" + out
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // patience is how long a host may take to notice something.
-const patience = time.Minute
+const waitLimit = time.Minute
 
 // What an operator does after the setup: as root, with the commands of the manual, and while
 // bob sends the load of make hosts through his proxy. Each step continues from the previous one.
@@ -157,7 +157,7 @@ func stolenAuthority(t *testing.T, hosts []*host) {
 	awaitRelays := func(accept bool) {
 		for _, from := range hosts {
 			for _, to := range slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h == from }) {
-				from.await("the relay of "+to.name+" to judge the old certificate of "+from.name, patience, func() string {
+				from.await("the relay of "+to.name+" to judge the old certificate of "+from.name, waitLimit, func() string {
 					if got := from.relayAccepts(to, old[from]); got != accept {
 						return map[bool]string{true: "it accepts it", false: "it refuses it"}[got]
 					}

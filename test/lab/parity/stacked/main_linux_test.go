@@ -17,7 +17,7 @@ import (
 const binaryVariable = "KUBERELAY_E2E_BINARY"
 
 // patience bounds every wait. It is generous, because the machine may be busy.
-const patience = 3 * time.Minute
+const waitLimit = 3 * time.Minute
 
 var cluster *lab.Stacked
 
@@ -63,11 +63,11 @@ func isolate(ctx context.Context) (code int, err error) {
 	return lab.Isolate(ctx, dir)
 }
 
-var await = polling.Schedule{Interval: 100 * time.Millisecond, Timeout: patience}.UntilNil
+var await = polling.Schedule{Interval: 100 * time.Millisecond, Timeout: waitLimit}.UntilNil
 
 // step returns the context for one operation of the lab.
 func step(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -53,7 +53,7 @@ func (a *approver) do(cmd *cobra.Command, ask func(context.Context, decider) err
 	})
 	switch {
 	case socket && listener:
-		return &usageError{cmd, errors.New("--config and --control-socket cannot be combined with connection options")}
+		return newUsageError(cmd, errors.New("--config and --control-socket cannot be combined with connection options"))
 	case listener:
 		f, err := a.listener()
 		if err != nil {

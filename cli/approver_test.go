@@ -29,7 +29,7 @@ func TestAnApproverUsesTheirKubeconfig(t *testing.T) {
 		{[]string{"approve", id, alice}, 0, "bob has all on cluster test until"},
 		{[]string{"deny", id, alice, "--reason=enough"}, 0, "bob no longer has all"},
 	}
-	if _, err := os.Stat(defaultControlSocket); err != nil { // no kuberelay is installed here
+	if _, err := os.Stat("/run/kuberelay/admin.sock"); err != nil { // no kuberelay is installed here
 		steps = append(steps, step{[]string{"approve", id}, exitFailure, "there is no such request of which bob is an approver"})
 	}
 	for _, c := range steps {

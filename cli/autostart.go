@@ -72,13 +72,13 @@ COMMAND --remove --context=staging`,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if list && slices.ContainsFunc([]string{"kubeconfig", "context", "port", "remove"}, cmd.Flags().Changed) {
-				return &usageError{cmd, errors.New("--list goes with no other flag but --all")}
+				return newUsageError(cmd, errors.New("--list goes with no other flag but --all"))
 			}
 			if all && (port != 0 || conn.overrides.CurrentContext != "") {
-				return &usageError{cmd, errors.New("--all does not go with --context or --port")}
+				return newUsageError(cmd, errors.New("--all does not go with --context or --port"))
 			}
 			if remove && port != 0 {
-				return &usageError{cmd, errors.New("--remove does not go with --port")}
+				return newUsageError(cmd, errors.New("--remove does not go with --port"))
 			}
 			user, err := autostart.Current()
 			if err != nil {
@@ -225,7 +225,7 @@ func listAutostart(ctx context.Context, s streams, user autostart.User) error {
 
 // activate makes a proxy serve its own user on systemd's sockets, and notify systemd. It returns
 // only when the kubeconfig can be used.
-func (p *program) activate(s streams, flags config.ProxyFlags, conn *connection) error {
+func activate(p *program, s streams, flags config.ProxyFlags, conn *connection) error {
 	log, _, err := logging.New(s.err, flags.LogLevel, flags.LogFormat)
 	if err != nil {
 		return err

@@ -61,14 +61,14 @@ COMMAND --as=ann@example.org --as-group=dev --as-group=ops delete pods`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := f.checkArguments(cmd.Flags(), args); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := f.run(cmd, s, args)
 			if err != nil && !errors.Is(err, errNo) {
-				return &usageError{cmd, err} // exit code 2, because 1 means "no"
+				return newUsageError(cmd, err) // exit code 2, because 1 means "no"
 			}
 			return err
 		},

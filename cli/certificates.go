@@ -56,7 +56,7 @@ COMMAND --client=alice`,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !slices.Contains([]string{"table", "name", "json"}, output) {
-				return &usageError{cmd, fmt.Errorf("--output %q: want table, name or json", output)}
+				return newUsageError(cmd, fmt.Errorf("--output %q: want table, name or json", output))
 			}
 			cfg, err := readConfiguration(file)
 			if err != nil {
@@ -170,7 +170,7 @@ func certificatesTable(all []issued.Certificate) string {
 
 // writeWorkingAgain lists the certificates that work again after a revocation was lifted, because a
 // stolen one may have been the reason for the revocation.
-func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted admin.Lifted) error {
+func writeWorkingAgain(cmd *cobra.Command, c *control, s streams, lifted admin.Lifted) error {
 	cfg, file := c.configuration(cmd)
 	if cfg == nil {
 		return nil

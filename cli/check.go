@@ -95,9 +95,9 @@ COMMAND --file-only --config=config.yaml \
 func (f *checkFlags) run(cmd *cobra.Command, s streams) error {
 	switch {
 	case cmd.Flags().Changed("against") && f.against == "":
-		return &usageError{cmd, errors.New("--against is empty: name the earlier version of the file")}
+		return newUsageError(cmd, errors.New("--against is empty: name the earlier version of the file"))
 	case f.against != "" && f.againstRunning:
-		return &usageError{cmd, errors.New("--against cannot be combined with --against-running")}
+		return newUsageError(cmd, errors.New("--against cannot be combined with --against-running"))
 	}
 	file := &sharedFile{path: f.config}
 	err := f.validate(s, file)

@@ -80,7 +80,7 @@ kuberelay hosts update`,
 				o.Namespace, o.ServiceAccount, err = splitAccount(account)
 			}
 			if err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			o.Name = args[0]
 			o.Admin = adminKubeconfig(kubeconfig, o.Context)

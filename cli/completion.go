@@ -55,7 +55,7 @@ func oneShell(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 && slices.Contains(completedShells, args[0]) {
 		return nil
 	}
-	return &usageError{cmd, fmt.Errorf("want one shell: %s", strings.Join(completedShells, ", "))}
+	return newUsageError(cmd, fmt.Errorf("want one shell: %s", strings.Join(completedShells, ", ")))
 }
 
 // completeProxyFlags completes the flags that have a fixed set of values.

@@ -184,9 +184,9 @@ func exactly(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < len(names):
-			return &usageError{cmd, fmt.Errorf("%s is missing", names[len(args)])}
+			return newUsageError(cmd, fmt.Errorf("%s is missing", names[len(args)]))
 		case len(args) > len(names):
-			return &usageError{cmd, fmt.Errorf("unexpected argument %q", args[len(names)])}
+			return newUsageError(cmd, fmt.Errorf("unexpected argument %q", args[len(names)]))
 		}
 		return nil
 	}

@@ -86,7 +86,8 @@ func TestOperatorsCommands(t *testing.T) {
 		done string
 		want string // all of standard output, or a regular expression: ^…$
 	}{
-		{[]string{"reload"}, "reload", "Reloaded:\n  client bob added\n  listener team changed\n" + rolesHint + "\n"},
+		{[]string{"reload"}, "reload", "Reloaded:\n  client bob added\n  listener team changed\n" +
+			"A new client may need new roles in the cluster: kuberelay rbac prints them.\n"},
 		{[]string{"drain", "prod", "a:6443"}, "drain prod a:6443 true", "a:6443 of cluster prod is draining: it gets no new requests while another one is available.\n"},
 		{[]string{"drain", "prod", "https://a:6443"}, "drain prod a:6443 true", "a:6443 of cluster prod is draining: it gets no new requests while another one is available.\n"},
 		{[]string{"undrain", "prod", "a:6443"}, "drain prod a:6443 false", "a:6443 of cluster prod is used again.\n"},
@@ -110,9 +111,6 @@ func TestOperatorsCommands(t *testing.T) {
 	const warning = "warning: only:6443 of cluster prod is draining, but is still used: no other API server of the cluster is available.\n"
 	if r := o.execute(t, "drain", "prod", "only:6443"); r != (result{0, "", warning}) {
 		t.Errorf("drain of the only server: %+v, want 0 and %q", r, warning)
-	}
-	if text := describeRevocation(admin.Revoked{Client: "alice"}); text != "Client alice is refused until the revocation is lifted; it had nothing open." {
-		t.Errorf("without a time: %q", text)
 	}
 }
 

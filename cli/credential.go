@@ -55,7 +55,7 @@ from "kuberelay kubeconfig".`,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if socket == "" {
-				return &usageError{cmd, errors.New("--socket is missing")}
+				return newUsageError(cmd, errors.New("--socket is missing"))
 			}
 			version, err := wantedVersion(os.Getenv(execInfo))
 			if err != nil {

@@ -86,7 +86,7 @@ func TestCredentialSaysWhatToDo(t *testing.T) {
 		{"another program", answer(200, "<html>hunter2"), "", "does not respond like kuberelay"},
 		{"no expiry", answer(200, `{"token":"hunter2"}`), "", "does not respond like kuberelay"},
 		{"a token of two lines", answer(200, `{"token":"hunter2\nx","expirationTimestamp":"2026-01-02T12:10:00Z"}`), "", "does not respond like kuberelay"},
-		{"an endless answer", answer(200, given+strings.Repeat(" ", maxCredential)), "", "more than 65536 bytes"},
+		{"an endless answer", answer(200, given+strings.Repeat(" ", 64<<10)), "", "more than 65536 bytes"},
 		{"an old protocol", none, `{"apiVersion":"client.authentication.k8s.io/v1alpha1"}`, `asks for apiVersion "client.authentication.k8s.io/v1alpha1": want client.authentication.k8s.io/v1 or`},
 		{"no protocol", none, `{`, "KUBERNETES_EXEC_INFO is not an ExecCredential"},
 	} {

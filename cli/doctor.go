@@ -109,10 +109,10 @@ COMMAND --context=prod --servers=https://10.0.0.12:6443`,
 
 func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 	if f.output != "table" && f.output != "json" {
-		return &usageError{cmd, fmt.Errorf("--output %q: want table or json", f.output)}
+		return newUsageError(cmd, fmt.Errorf("--output %q: want table or json", f.output))
 	}
 	if f.timeout <= 0 {
-		return &usageError{cmd, fmt.Errorf("--timeout %v: want more than zero", f.timeout)}
+		return newUsageError(cmd, fmt.Errorf("--timeout %v: want more than zero", f.timeout))
 	}
 	o, err := f.options(cmd)
 	if _, usage := errors.AsType[*usageError](err); usage {
@@ -179,7 +179,7 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 	_, err := os.Stat(f.file)
 	switch chosen := cmd.Flags().Changed("config") || cmd.Flags().Changed("token-file"); {
 	case chosen && connects:
-		return o, &usageError{cmd, errors.New("--config cannot be combined with connection options, nor can --token-file: the configuration names its own kubeconfigs")}
+		return o, newUsageError(cmd, errors.New("--config cannot be combined with connection options, nor can --token-file: the configuration names its own kubeconfigs"))
 	case chosen, !connects && !errors.Is(err, os.ErrNotExist):
 		return o, nil
 	}

@@ -32,6 +32,9 @@ type usageError struct {
 	err error
 }
 
+// newUsageError returns err as a mistake in the command line of cmd. It is printed with a pointer to the help.
+func newUsageError(cmd *cobra.Command, err error) error { return &usageError{cmd, err} }
+
 func (e *usageError) Error() string {
 	return fmt.Sprintf("%v\nSee '%s --help' for usage.", e.err, e.cmd.CommandPath())
 }

@@ -27,7 +27,7 @@ func TestReport(t *testing.T) {
 		{"client-go's aggregate of one", utilerrors.NewAggregate([]error{a}), 1, "error: a\n"},
 		{"a URL that cannot be parsed", &url.Error{Op: "parse", URL: "x", Err: a}, 1, "Unable to connect to the server: a\n"},
 		{"a request that failed", &url.Error{Op: "Get", URL: "https://h", Err: a}, 1, "error: Get \"https://h\": a\n"},
-		{"a second signal", interrupted{syscall.SIGINT}, 130, ""},
+		{"a second signal", interrupted{signal: syscall.SIGINT}, 130, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var w strings.Builder

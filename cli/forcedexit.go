@@ -77,7 +77,7 @@ func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-c
 						begin()
 					case 2: // leave a moment for an orderly exit
 						late = time.After(finalLogTimeout)
-						code = interrupted{s}.code()
+						code = interrupted{signal: s}.code()
 					}
 				}
 				select {

@@ -69,14 +69,14 @@ func newForward(s streams) *cobra.Command {
 		Annotations: map[string]string{kubectlCodes: "true"},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if o.Targets, err = portforward.Parse(args, selector); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			if o.PodTimeout <= 0 {
-				return &usageError{cmd, errors.New("--pod-running-timeout must be higher than zero")}
+				return newUsageError(cmd, errors.New("--pod-running-timeout must be higher than zero"))
 			}
 			err = runForward(s, flags, &conn, o, ignored.warnings())
 			if refused, ok := errors.AsType[*portforward.StatusError](err); ok {
-				fmt.Fprintln(scrubbedStderr{cmd}, refused) // kubectl puts no "error:" before it
+				fmt.Fprintln(scrubbedStderr{cmd: cmd}, refused) // kubectl puts no "error:" before it
 				return errNo
 			}
 			return err

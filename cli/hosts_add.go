@@ -40,7 +40,7 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 		Args:                  exactly("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if term.IsTerminal(int(s.out.Fd())) {
-				return &usageError{cmd, errors.New("the bundle is secret, and is not shown on a terminal: add > FILE to the command")}
+				return newUsageError(cmd, errors.New("the bundle is secret, and is not shown on a terminal: add > FILE to the command"))
 			}
 			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()

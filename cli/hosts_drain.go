@@ -37,7 +37,7 @@ COMMAND --wait=1h && systemctl restart kuberelay`,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if wait < 0 {
-				return &usageError{cmd, fmt.Errorf("--wait %v: must not be negative", wait)}
+				return newUsageError(cmd, fmt.Errorf("--wait %v: must not be negative", wait))
 			}
 			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
 				done, err := client.DrainHost(ctx)

@@ -30,7 +30,13 @@ func TestHostsDrainSaysWhatRemains(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", command, r, want)
 		}
 	}
-	status.Peers[1].Drained = false
+}
+
+func TestADrainBesideAnotherHostHasNoWarning(t *testing.T) {
+	status := admin.Status{
+		DrainedSince: time.Now(), InFlight: admin.InFlightStatus{Upgrades: 2, Watches: 3, Logs: 1},
+		Peers: []admin.PeerStatus{{Name: "a", Self: true, State: admin.PeerAlive}, {Name: "b", State: admin.PeerAlive}, {Name: "c", State: admin.PeerDead}},
+	}
 	if got := drainWarnings(admin.HostDrain{}, status); got != nil {
 		t.Errorf("with another host: %q", got)
 	}

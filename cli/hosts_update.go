@@ -72,7 +72,7 @@ COMMAND --force`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(ssh.Command) == "" {
-				return &usageError{cmd, errors.New("--ssh is empty: want a command, such as 'ssh -T -l ops'")}
+				return newUsageError(cmd, errors.New("--ssh is empty: want a command, such as 'ssh -T -l ops'"))
 			}
 			update.Names = args
 			update.Remote = ssh.Run

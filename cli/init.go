@@ -93,7 +93,7 @@ COMMAND --host=bastion-1.example.org`,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.complete(cmd.Flags()); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			if len(f.Users)+len(f.Team.Groups) == 0 && !f.OwnCredentials {
 				return f.grow(cmd, s)

@@ -74,23 +74,23 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if w.listener == "" && client == "" {
-				return &usageError{cmd, errors.New("--listener is missing")}
+				return newUsageError(cmd, errors.New("--listener is missing"))
 			}
 			if (w.certificate == "") != (w.key == "") {
-				return &usageError{cmd, errors.New("--client-certificate and --client-key go together")}
+				return newUsageError(cmd, errors.New("--client-certificate and --client-key go together"))
 			}
 			if several(w.certificate, w.socket, w.issuer+strings.Join(w.loginArgs, "")) {
-				return &usageError{cmd, errors.New("use only one of --socket (token), --client-certificate and --issuer (OpenID Connect)")}
+				return newUsageError(cmd, errors.New("use only one of --socket (token), --client-certificate and --issuer (OpenID Connect)"))
 			}
 			if several(client, w.certificate+w.socket+w.issuer+strings.Join(w.loginArgs, "")) {
-				return &usageError{cmd, errors.New("--client cannot be combined with --socket, --client-certificate or --issuer")}
+				return newUsageError(cmd, errors.New("--client cannot be combined with --socket, --client-certificate or --issuer"))
 			}
 			lacksClient := client == "" && cmd.Flags().Changed("valid-for")
 			if lifetime <= 0 || lacksClient {
-				return &usageError{cmd, errors.New("--valid-for needs --client, and must be more than zero")}
+				return newUsageError(cmd, errors.New("--valid-for needs --client, and must be more than zero"))
 			}
 			if err := checkContextPrefix(w.prefix); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			w.client = client
 			namedListener := w.listener

@@ -103,7 +103,7 @@ func TestClientGoCallsAsThePersonWhoHasLoggedIn(t *testing.T) {
 	t.Setenv("HOME", dir)
 
 	login := command(t, "kuberelay", "login", "--browser=false", "--kubeconfig="+kubeconfig)
-	login.Env = append(login.Env, "HOME="+dir, execInfo+"="+withPerson)
+	login.Env = append(login.Env, "HOME="+dir, "KUBERNETES_EXEC_INFO="+withPerson)
 	if r := execute(t, login); r.code != 0 {
 		t.Fatalf("%+v", r)
 	}

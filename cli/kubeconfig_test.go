@@ -79,7 +79,7 @@ func summary(k *api.Config) map[string]string {
 		text := k.Clusters[c.Cluster].Server
 		if u := k.AuthInfos[c.AuthInfo]; u == nil {
 			text += " has no user"
-		} else if !strings.HasSuffix(c.AuthInfo, noCredential) {
+		} else if !strings.HasSuffix(c.AuthInfo, "kuberelay-no-credential") {
 			text += " " + u.ClientCertificate + u.ClientKey
 			if u.Exec != nil {
 				text += strings.Join(append([]string{u.Exec.Command}, u.Exec.Args...), " ")

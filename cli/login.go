@@ -61,11 +61,11 @@ COMMAND --browser=false`,
 			}
 			h, err := hostOf(args[0])
 			if err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			if hashed {
 				if o.authorityHash, err = enroll.ParseHash(o.authorityHash); err != nil {
-					return &usageError{cmd, fmt.Errorf("--authority-sha256: %w", err)}
+					return newUsageError(cmd, fmt.Errorf("--authority-sha256: %w", err))
 				}
 			}
 			return o.enroll(cmd.Context(), s, h)
@@ -145,7 +145,7 @@ func getTokenGracefully(ctx context.Context, get func(context.Context) (login.To
 	defer stop()
 	t, err := get(ctx)
 	if ctx.Err() != nil {
-		return login.Token{}, interrupted{os.Interrupt}
+		return login.Token{}, interrupted{signal: os.Interrupt}
 	}
 	return t, err
 }

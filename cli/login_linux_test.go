@@ -46,7 +46,7 @@ users: [{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1, com
 func (p *person) command(info string, args ...string) *exec.Cmd {
 	p.issuer.Calls("") // Its lock orders the test's changes to the issuer before the command's calls.
 	cmd := command(p.t, "kuberelay", args...)
-	cmd.Env = append(cmd.Env, "HOME="+p.home, "XDG_CACHE_HOME="+p.home, "KUBECONFIG="+filepath.Join(p.home, "config"), execInfo+"="+info)
+	cmd.Env = append(cmd.Env, "HOME="+p.home, "XDG_CACHE_HOME="+p.home, "KUBECONFIG="+filepath.Join(p.home, "config"), "KUBERNETES_EXEC_INFO="+info)
 	return cmd
 }
 

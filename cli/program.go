@@ -155,7 +155,7 @@ func (p *program) end(d *daemon.Daemon, signals <-chan os.Signal) error {
 			return nil
 		case s := <-signals:
 			if !p.reload(s) {
-				return interrupted{s}
+				return interrupted{signal: s}
 			}
 		}
 	}

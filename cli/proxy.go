@@ -85,10 +85,10 @@ func newProxy(s streams) *cobra.Command {
 		Annotations: map[string]string{kubectlCodes: "true"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if activated && slices.ContainsFunc([]string{"address", "port", "unix-socket"}, cmd.Flags().Changed) {
-				return &usageError{cmd, errors.New("with --socket-activation, the socket unit has the address: leave out --address, --port and --unix-socket")}
+				return newUsageError(cmd, errors.New("with --socket-activation, the socket unit has the address: leave out --address, --port and --unix-socket"))
 			}
 			if activated && flags.AllUsers {
-				return &usageError{cmd, errors.New("with --socket-activation, the proxy serves only its own user: leave out --all-users")}
+				return newUsageError(cmd, errors.New("with --socket-activation, the proxy serves only its own user: leave out --all-users"))
 			}
 			flags.FollowKubeconfig = followsKubeconfig(cmd.Flags())
 			warnings := ignored.warnings()
@@ -233,7 +233,7 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	var p program
 	conn.service = activated
 	if activated {
-		if err := p.activate(s, flags, conn); err != nil {
+		if err := activate(&p, s, flags, conn); err != nil {
 			return err
 		}
 	}

@@ -100,7 +100,7 @@ func credentialNames(c *config.Configuration) (names []string) {
 func (f *rbacFlags) run(cmd *cobra.Command, s streams) error {
 	subjects, err := f.subjects()
 	if err != nil {
-		return &usageError{cmd, err}
+		return newUsageError(cmd, err)
 	}
 	cfg, err := readPermissions(f.file)
 	if err != nil {

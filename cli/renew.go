@@ -79,15 +79,15 @@ kuberelay hosts update`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 1:
-				return &usageError{cmd, errors.New("want at most one argument, the bundle")}
+				return newUsageError(cmd, errors.New("want at most one argument, the bundle"))
 			case len(args) == 1 && (kubeconfig != "" || o.SelfSigned):
-				return &usageError{cmd, errors.New("a bundle has the certificates and the token: leave out --kubeconfig and --replace-self-signed")}
+				return newUsageError(cmd, errors.New("a bundle has the certificates and the token: leave out --kubeconfig and --replace-self-signed"))
 			case len(args) == 0 && o.WithConfig:
-				return &usageError{cmd, errors.New("--with-config needs a bundle: name its file, or - for standard input")}
+				return newUsageError(cmd, errors.New("--with-config needs a bundle: name its file, or - for standard input"))
 			case o.NewAuthority && (o.WithConfig || o.SelfSigned):
-				return &usageError{cmd, errors.New("--new-authority cannot be combined with --with-config or --replace-self-signed: run one command after the other")}
+				return newUsageError(cmd, errors.New("--new-authority cannot be combined with --with-config or --replace-self-signed: run one command after the other"))
 			case o.Context != "" && kubeconfig == "":
-				return &usageError{cmd, errors.New("--context needs --kubeconfig")}
+				return newUsageError(cmd, errors.New("--context needs --kubeconfig"))
 			case len(args) == 1:
 				bundle, err := receiveBundle(args[0])
 				if err != nil {

@@ -19,11 +19,12 @@ import (
 const (
 	// requestTimeout bounds one request, whose decision may be queued behind another.
 	requestTimeout = 30 * time.Second
-	// requestInterval is the polling interval of --wait.
-	requestInterval = 2 * time.Second
 	// maxGrantResponse bounds the size of a response.
 	maxGrantResponse = 1 << 20
 )
+
+// requestInterval is the polling interval of --wait.
+const requestInterval = 2 * time.Second
 
 // impersonationFlags have no effect on access requests and approvals, which always use the caller's
 // own identity.
@@ -63,7 +64,7 @@ COMMAND everything --end`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return &usageError{cmd, fmt.Errorf("unexpected argument %q", args[1])}
+				return newUsageError(cmd, fmt.Errorf("unexpected argument %q", args[1]))
 			}
 			return nil
 		},
@@ -93,11 +94,11 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 	flags := cmd.Flags()
 	switch {
 	case f.asked.End && (flags.Changed("reason") || flags.Changed("for") || f.wait):
-		return &usageError{cmd, errors.New("--end cannot be combined with --reason, --for or --wait")}
+		return newUsageError(cmd, errors.New("--end cannot be combined with --reason, --for or --wait"))
 	case f.asked.Reason == "" && (flags.Changed("for") || f.wait):
-		return &usageError{cmd, errors.New("--reason is missing")}
+		return newUsageError(cmd, errors.New("--reason is missing"))
 	case flags.Changed("for") && f.time <= 0:
-		return &usageError{cmd, fmt.Errorf("--for %v: must be more than zero", f.time)}
+		return newUsageError(cmd, fmt.Errorf("--for %v: must be more than zero", f.time))
 	case f.time > 0:
 		f.asked.For = f.time.String()
 	}
@@ -126,7 +127,7 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 	}
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	if state, err = client.await(ctx, state); err != nil {
+	if state, err = awaitDecision(ctx, client, state); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(s.out, describeGrant(state))
@@ -172,14 +173,15 @@ func writeGrants(w io.Writer, list []accesscontrol.GrantState, policy string) er
 	return err
 }
 
+// grants returns the access requests and grants that the listener shows to this client.
 func (f *endpointClient) grants(ctx context.Context) ([]accesscontrol.GrantState, error) {
 	var list accesscontrol.GrantList
 	err := f.do(ctx, http.MethodGet, nil, &list)
 	return list.Grants, err
 }
 
-// await polls until an access request is no longer pending.
-func (f *endpointClient) await(ctx context.Context, asked accesscontrol.GrantState) (accesscontrol.GrantState, error) {
+// awaitDecision polls until an access request is no longer pending.
+func awaitDecision(ctx context.Context, endpoint *endpointClient, asked accesscontrol.GrantState) (accesscontrol.GrantState, error) {
 	tick := time.NewTicker(requestInterval)
 	defer tick.Stop()
 	for {
@@ -188,7 +190,7 @@ func (f *endpointClient) await(ctx context.Context, asked accesscontrol.GrantSta
 			return asked, context.Cause(ctx)
 		case <-tick.C:
 		}
-		list, err := f.grants(ctx)
+		list, err := endpoint.grants(ctx)
 		if err != nil {
 			return asked, err
 		}

@@ -100,9 +100,9 @@ COMMAND alice --lift`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch flags := cmd.Flags(); {
 			case lift && (flags.Changed("for") || flags.Changed("reason")):
-				return &usageError{cmd, errors.New("--lift cannot be combined with --for or --reason")}
+				return newUsageError(cmd, errors.New("--lift cannot be combined with --for or --reason"))
 			case flags.Changed("for") && period <= 0:
-				return &usageError{cmd, fmt.Errorf("--for %v: must be more than zero", period)}
+				return newUsageError(cmd, fmt.Errorf("--for %v: must be more than zero", period))
 			}
 			names, err := namesOrToken(args, cmd.InOrStdin())
 			if err != nil {
@@ -113,9 +113,9 @@ COMMAND alice --lift`,
 					return err
 				}
 				if lift {
-					return eachName(names, func(name string) error { return c.liftRevocation(cmd, s, client, name) })
+					return eachName(names, func(name string) error { return liftRevocation(cmd, &c, s, client, name) })
 				}
-				return c.revoke(cmd, s, client, names, period, reason)
+				return revokeNames(cmd, &c, s, client, names, period, reason)
 			})
 		},
 	}
@@ -188,8 +188,8 @@ func eachName(names []string, do func(name string) error) error {
 	return errors.Join(failures...)
 }
 
-// revoke revokes the names, and then reports what is left, which later names may have reduced.
-func (c *control) revoke(cmd *cobra.Command, s streams, client *admin.Client, names []string, period time.Duration, reason string) error {
+// revokeNames revokes the names, and then reports what is left, which later names may have reduced.
+func revokeNames(cmd *cobra.Command, c *control, s streams, client *admin.Client, names []string, period time.Duration, reason string) error {
 	var all []admin.Revoked
 	failures := []error{eachName(names, func(name string) error {
 		done, err := client.Revoke(cmd.Context(), name, period, reason)
@@ -215,7 +215,7 @@ func (c *control) revoke(cmd *cobra.Command, s streams, client *admin.Client, na
 	return errors.Join(failures...)
 }
 
-func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Client, name string) error {
+func liftRevocation(cmd *cobra.Command, c *control, s streams, client *admin.Client, name string) error {
 	done, err := client.Lift(cmd.Context(), name)
 	if err != nil {
 		return err
@@ -239,7 +239,7 @@ func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Cl
 	if err != nil || done.Unchanged {
 		return err
 	}
-	return c.writeWorkingAgain(cmd, s, done)
+	return writeWorkingAgain(cmd, c, s, done)
 }
 
 // revocableNames returns the completions for CLIENT: clients with access or, with lift, revoked ones.

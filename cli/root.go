@@ -38,7 +38,7 @@ func Run(args []string, out, errout *os.File) int {
 	cmd := newCommand(program, s, args...)
 	cmd.SetArgs(args)
 	ran, err := cmd.ExecuteC()
-	return exitCode(err, report(scrubbedStderr{ran}, err))
+	return exitCode(err, report(scrubbedStderr{cmd: ran}, err))
 }
 
 // Command returns the tree of kuberelay's commands, which write to the
@@ -126,7 +126,7 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	return &usageError{cmd, unknownCommand{args[0], similarCommands(cmd, args[0])}}
+	return newUsageError(cmd, unknownCommand{args[0], similarCommands(cmd, args[0])})
 }
 
 // flagError names an unknown command rather than the flags that follow it, and suggests a flag for a mistyped one.
@@ -137,7 +137,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if name := similarFlag(cmd, err); name != "" {
 		err = fmt.Errorf("%w, did you mean --%s?", err, name)
 	}
-	return &usageError{cmd, err}
+	return newUsageError(cmd, err)
 }
 
 // dashes accepts --api_prefix for --api-prefix, as kubectl does.

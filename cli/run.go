@@ -80,7 +80,7 @@ func newRun(s streams) *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(checkRunFlags(cmd.Flags()), checkRunCommand(cmd.Flags(), args)); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			if flag := misplacedFlag(cmd.Flags(), args); flag != "" {
 				fmt.Fprintf(s.err, "warning: %s stands after the command's name, so kuberelay does not apply it; if that is meant, put -- before the command\n", flag)
@@ -98,7 +98,7 @@ func newRun(s streams) *cobra.Command {
 				subprocess.Interrupt()
 			}
 			if exit.Code != 0 {
-				return &commandError{exit.Code, err}
+				return &commandError{code: exit.Code, err: err}
 			}
 			return err
 		},
@@ -202,7 +202,7 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	}()
 	switch err := d.Start(ctx); {
 	case ctx.Err() != nil:
-		first := interrupted{<-signals}
+		first := interrupted{signal: <-signals}
 		return subprocess.Exit{Code: first.code(), Interrupted: first.signal == os.Interrupt}, nil
 	case err != nil && o.conn.fallback() != "":
 		return exit, fmt.Errorf("%s: %w", o.conn.fallback(), err)

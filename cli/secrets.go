@@ -25,7 +25,7 @@ func refuseSecrets(cmd *cobra.Command, args []string) error {
 	}
 	for _, arg := range args {
 		if secret.Scrub(arg) != arg {
-			return &usageError{cmd, errSecretTyped}
+			return newUsageError(cmd, errSecretTyped)
 		}
 	}
 	return nil

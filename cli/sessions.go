@@ -74,7 +74,7 @@ func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRe
 			err = fmt.Errorf("%w; --directory reads recordings without a process", err)
 		}
 	case a.config != "" || cmd.Flags().Changed("control-socket"):
-		return &usageError{cmd, errors.New("--directory cannot be combined with --config or --control-socket")}
+		return newUsageError(cmd, errors.New("--directory cannot be combined with --config or --control-socket"))
 	default:
 		var answer admin.SessionAnswer
 		answer, err = execsession.In(a.directories...).Answer(ctx, r)
@@ -177,7 +177,7 @@ session unless you also run "kuberelay revoke".`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(reason) == "" {
-				return &usageError{cmd, errors.New("--reason is missing")}
+				return newUsageError(cmd, errors.New("--reason is missing"))
 			}
 			var ended recording.Session
 			request := admin.SessionRequest{Action: "end", ID: args[0], Reason: reason}

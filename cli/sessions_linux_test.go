@@ -194,6 +194,9 @@ func TestListTakesWhatItsTablePrints(t *testing.T) {
 	} {
 		bastion{t: t}.want(want, strings.Fields("sessions list --directory="+storedRecordings+" "+flags)...)
 	}
+}
+
+func TestAListWithoutADirectorySaysWhatItLacks(t *testing.T) {
 	var hints strings.Builder
 	if writeListHints(&hints, admin.SessionRequest{}, execsession.List{OnlyRunning: true}); !strings.HasPrefix(hints.String(), "Only running sessions are known") {
 		t.Errorf("without a directory: %q", &hints)

@@ -67,7 +67,7 @@ COMMAND --person=corp:ann --since=7d`,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := filter.check(); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			r := filter.SessionRequest
 			var list execsession.List

@@ -58,7 +58,7 @@ func (r *castReader) source(name string) (playback.Source, error) {
 // because a recording can imitate any text of the output.
 func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument string, use func(*playback.Cast) error) error {
 	if argument == "" {
-		return &usageError{cmd, errors.New("ID or FILE is empty")}
+		return newUsageError(cmd, errors.New("ID or FILE is empty"))
 	}
 	source, err := r.source(argument)
 	if err != nil {
@@ -113,7 +113,7 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if valid := player.Speed > 0 && player.IdleLimit >= 0 && player.From >= 0; !valid { // this form also rejects NaN
-				return &usageError{cmd, errors.New("--speed must be more than zero, and --idle-limit and --from at least zero")}
+				return newUsageError(cmd, errors.New("--speed must be more than zero, and --idle-limit and --from at least zero"))
 			}
 			if screen := terminalScreen(s.out); screen != nil {
 				player.Width, player.Height = screen.size()
@@ -178,15 +178,15 @@ COMMAND 3fa9c1d2 --format=binary | tar -t`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case formats[format] == nil:
-				return &usageError{cmd, fmt.Errorf("--format %q: want asciicast, text or binary", format)}
+				return newUsageError(cmd, fmt.Errorf("--format %q: want asciicast, text or binary", format))
 			case stream != "" && format != "binary":
-				return &usageError{cmd, errors.New("--stream works only with --format=binary")}
+				return newUsageError(cmd, errors.New("--stream works only with --format=binary"))
 			case timestamps && format != "text":
-				return &usageError{cmd, errors.New("--timestamps works only with --format=text")}
+				return newUsageError(cmd, errors.New("--timestamps works only with --format=text"))
 			case timestamps:
 				formats[format] = playback.ExportTimedText
 			case stream != "" && !slices.Contains(streamNames, stream):
-				return &usageError{cmd, fmt.Errorf("--stream %q: want stdin, stdout or stderr", stream)}
+				return newUsageError(cmd, fmt.Errorf("--stream %q: want stdin, stdout or stderr", stream))
 			case format == "binary" && terminalScreen(s.out) != nil:
 				return errors.New("binary data is not written to a terminal: redirect the output to a file or a program")
 			}

@@ -46,7 +46,7 @@ COMMAND passwd --directory=host-a --directory=host-b`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			search, err := playback.NewSearch(args[0], ignoreCase)
 			if err = cmp.Or(err, filter.check()); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			source, err := r.source("")
 			if err != nil {

@@ -93,7 +93,7 @@ func abortQuietly() (undo func()) {
 	wait := func() {
 		select {
 		case s := <-c:
-			os.Exit(interrupted{s}.code())
+			os.Exit(interrupted{signal: s}.code())
 		case <-over:
 		}
 	}

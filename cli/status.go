@@ -62,9 +62,9 @@ COMMAND --watch`,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if output != "table" && output != "wide" && output != "json" {
-				return &usageError{cmd, fmt.Errorf("--output %q: want table, wide or json", output)}
+				return newUsageError(cmd, fmt.Errorf("--output %q: want table, wide or json", output))
 			}
-			client, err := c.statusClient(cmd, address)
+			client, err := statusClient(cmd, &c, address)
 			if err != nil {
 				return err
 			}
@@ -107,7 +107,7 @@ COMMAND --watch`,
 
 // statusClient returns a client for an address, if there is one, or else for the control
 // socket. A configuration without a control socket may have an address.
-func (c *control) statusClient(cmd *cobra.Command, address string) (*admin.Client, error) {
+func statusClient(cmd *cobra.Command, c *control, address string) (*admin.Client, error) {
 	if address == "" {
 		client, err := c.client(cmd)
 		if missing, ok := errors.AsType[noControlSocketError](err); ok && missing.address != "" {
@@ -119,11 +119,11 @@ func (c *control) statusClient(cmd *cobra.Command, address string) (*admin.Clien
 		return client, err
 	}
 	if c.config != "" || cmd.Flags().Changed("control-socket") {
-		return nil, &usageError{cmd, errors.New("--admin cannot be combined with --config or --control-socket")}
+		return nil, newUsageError(cmd, errors.New("--admin cannot be combined with --config or --control-socket"))
 	}
 	client, err := admin.NewAddressClient(address)
 	if err != nil {
-		return nil, &usageError{cmd, fmt.Errorf("--admin: %w", err)}
+		return nil, newUsageError(cmd, fmt.Errorf("--admin: %w", err))
 	}
 	return client, nil
 }
@@ -160,7 +160,7 @@ func (v *viewer) show(ctx context.Context) error {
 		strictWarning := v.strict && p.Severity == diagnosis.Warning
 		if p.Severity == diagnosis.Error || strictWarning {
 			cause, _, _ := strings.Cut(p.Cause, "\n")
-			errs = append(errs, &degradedError{errors.New(brief.Replace(cause))})
+			errs = append(errs, &degradedError{why: errors.New(brief.Replace(cause))})
 		}
 	}
 	return errors.Join(errs...)

@@ -220,7 +220,15 @@ func TestStatusGivesALongReasonOnce(t *testing.T) {
 	if r := o.execute(t, "status"); strings.Count(r.stdout, reason) != 1 || strings.Count(r.stderr, reason) != 1 {
 		t.Errorf("%+v, want the reason once in each of two separate outputs", r)
 	}
+}
 
+func TestTheTableGivesEachProblemItsReason(t *testing.T) {
+	const reason = "certificate kube-apiserver, issued by kubernetes, is not signed by the cluster's CA: is it a server of this cluster?"
+	s := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Reason: "a, b are MISCONFIGURED (" + reason + ")"}}}
+	for _, id := range []string{"a", "b"} {
+		s.Clusters[0].Upstreams = append(s.Clusters[0].Upstreams, admin.UpstreamStatus{ID: id, State: "MISCONFIGURED", Reason: reason})
+		s.Events = append(s.Events, admin.Event{Upstream: id, Text: "MISCONFIGURED: " + reason})
+	}
 	mixed := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{
 		{State: "MISCONFIGURED", Cause: "certificate-ca"}, {State: "DOWN", Cause: "no-route"},
 	}}}}
@@ -310,7 +318,7 @@ func TestWatchWaitsForAProcessThatRestarts(t *testing.T) {
 	ticks <- now
 	var out strings.Builder
 	size := func() (int, int) { return 80, 24 }
-	v := viewer{out: &out, screen: &screen{&out, size}, now: func() time.Time { return now }, ask: func(context.Context) (admin.Status, error) {
+	v := viewer{out: &out, screen: &screen{out: &out, size: size}, now: func() time.Time { return now }, ask: func(context.Context) (admin.Status, error) {
 		if len(answers) == 1 {
 			defer cancel()
 		}
@@ -320,7 +328,7 @@ func TestWatchWaitsForAProcessThatRestarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	frame := func(lines ...string) string {
-		return home + strings.Join(lines, clearLine+"\r\n") + clearLine + clearBelow
+		return "\x1b[H" + strings.Join(lines, "\x1b[K\r\n") + "\x1b[K\x1b[J"
 	}
 	want := frame("12:00:00, every 2s; Ctrl-C ends", "", "kuberelay v1, up 0s") +
 		frame("12:00:00 kuberelay is not running", "The last known status follows.", "", "kuberelay v1, up 0s")

@@ -149,7 +149,7 @@ func TestSecondSignalDoesNotWaitForTheCollector(t *testing.T) {
 	gaveUp := func() bool { return logs.FilterMessage("the last spans were not sent").Len() > 0 }
 	_, span := on.forRequests().Tracer.Start(t.Context(), "s")
 	span.End()
-	begun, told := time.Now(), interrupted{syscall.SIGTERM}
+	begun, told := time.Now(), interrupted{signal: syscall.SIGTERM}
 	if err := on.end(told); err != error(told) {
 		t.Errorf("error %v, want the signal", err)
 	}

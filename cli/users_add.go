@@ -80,7 +80,7 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
 			if err := checkUserFlags(cmd, o, &kubeconfig); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			o.Auth = setup.Auth(kubeconfig.auth)
 			o.TokenSHA256 = kubeconfig.tokenSHA256

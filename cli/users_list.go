@@ -42,7 +42,7 @@ COMMAND -o json | jq -r '.users[] | select(.kind == "user").name'`,
 		Args:                  noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if output != "table" && output != "json" {
-				return &usageError{cmd, fmt.Errorf("--output %q: want table or json", output)}
+				return newUsageError(cmd, fmt.Errorf("--output %q: want table or json", output))
 			}
 			cfg, err := readPermissions(file)
 			if err != nil {

@@ -49,7 +49,7 @@ kuberelay hosts update`,
 		ValidArgsFunction:     completeUser(&o.Config),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := kubeconfig.prepare(cmd); err != nil {
-				return &usageError{cmd, err}
+				return newUsageError(cmd, err)
 			}
 			o.Name = args[0]
 			return reissueUser(cmd.Context(), s, o, &kubeconfig)

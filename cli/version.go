@@ -50,7 +50,7 @@ func newVersion(s streams) *cobra.Command {
 					"platform":  runtime.GOOS + "/" + runtime.GOARCH,
 				})
 			}
-			return &usageError{cmd, fmt.Errorf("--output %q: want json or nothing", output)}
+			return newUsageError(cmd, fmt.Errorf("--output %q: want json or nothing", output))
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json, or one line of text if empty.")
@@ -63,7 +63,7 @@ func noArguments(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		return nil
 	case cmd.Flags().Lookup("config") != nil && exists(args[0]):
-		return &usageError{cmd, fmt.Errorf("unexpected argument %q: name a configuration file with --config", args[0])}
+		return newUsageError(cmd, fmt.Errorf("unexpected argument %q: name a configuration file with --config", args[0]))
 	}
-	return &usageError{cmd, fmt.Errorf("unexpected argument %q", args[0])}
+	return newUsageError(cmd, fmt.Errorf("unexpected argument %q", args[0]))
 }

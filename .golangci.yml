@@ -125,7 +125,7 @@ linters:
       - path: ^internal/workstation/login/cache\.go$
         linters: [gosec]
         text: G117|G302 # This file is where tokens are kept; the mode is a directory's.
-      - path: ^cli/kuberc\.go$
+      - path: ^cli/internal/connection/kuberc\.go$
         linters: [gosec]
         text: G703 # The user names a file of their own.
       - path: ^internal/install/setup/renew_token\.go$

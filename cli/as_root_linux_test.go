@@ -54,7 +54,7 @@ func TestRootActsOnBehalfOfTheDaemonsUser(t *testing.T) {
 	write("plugin", "#!/bin/sh\nid -u >> DIR/ran\nexit 1\n", 0o700)
 	write("config.yaml", rootsConfig, 0o644)
 	flag := "--config=" + in("config.yaml")
-	asRoot := func(args ...string) result { return execute(t, command(t, "kuberelay", append(args, flag)...)) }
+	asRoot := func(args ...string) result { return execute(t, programCommand(t, "kuberelay", append(args, flag)...)) }
 
 	if r := asRoot("check"); r.code != 0 {
 		t.Errorf("check of a healthy host: %+v", r)
@@ -67,7 +67,7 @@ func TestRootActsOnBehalfOfTheDaemonsUser(t *testing.T) {
 		t.Errorf("doctor and rbac have run the plugin as %q, want only as the daemon's user", ran)
 	}
 
-	generate := command(t, "kuberelay", "gossip-key")
+	generate := programCommand(t, "kuberelay", "gossip-key")
 	key, err := os.Create(in("gossip.key"))
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestRootActsOnBehalfOfTheDaemonsUser(t *testing.T) {
 		t.Errorf("the new key: %+v, %v, want it to be the daemon's alone", info, err)
 	}
 
-	daemon, log := command(t, "kuberelay", "serve", flag), &watched{}
+	daemon, log := programCommand(t, "kuberelay", "serve", flag), &watched{}
 	daemon.Path, daemon.Stdout, daemon.Stderr = "/proc/self/exe", log, log // the user cannot reach it by its path
 	daemon.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: uid}}
 	if err := daemon.Start(); err != nil {
@@ -132,7 +132,7 @@ func TestGossipKeyIsNotGivenToWhoeverLeftAConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer key.Close()
-	generate := command(t, "kuberelay", "gossip-key")
+	generate := programCommand(t, "kuberelay", "gossip-key")
 	generate.Stdout = key
 	if err := generate.Run(); err != nil {
 		t.Fatal(err)

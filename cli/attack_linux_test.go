@@ -89,7 +89,7 @@ clusters: [{name: c, cluster: {server: %q, certificate-authority: ca.crt}}], use
 		}
 	}
 	a.manager = fakemanager.Listen(t)
-	program := command(t, "kuberelay", "serve", "--config="+a.files+"/config.yaml")
+	program := programCommand(t, "kuberelay", "serve", "--config="+a.files+"/config.yaml")
 	a.cmd = exec.CommandContext(t.Context(), "sh", append([]string{"-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(descriptors), program.Path}, program.Args[1:]...)...)
 	a.cmd.Env = append(slices.Clone(program.Env), "GOMEMLIMIT=900MiB", "NOTIFY_SOCKET="+a.manager.Socket, "WATCHDOG_USEC=9000000")
 	a.cmd.Stderr = a.log

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -31,24 +32,24 @@ contexts: [{name: prod, context: {cluster: c}}, {name: dev, context: {cluster: c
 		{"autostart", "It is the current context", 0},
 		{"autostart", "warning: the proxy runs, but its first request failed", 0},
 		{"autostart --list", "prod-kuberelay  127.0.0.1:", 0},
-		{"login", `context "prod" of the kubeconfig does not use kuberelay login`, exitFailure},
-		{"autostart --list --remove", "--list goes with no other flag but --all\n", exitUsage},
-		{"autostart --remove --port=1", "error: --remove does not go with --port", exitUsage},
-		{"autostart --port=70000", "--port", exitUsage},
+		{"login", `context "prod" of the kubeconfig does not use kuberelay login`, command.ExitFailure},
+		{"autostart --list --remove", "--list goes with no other flag but --all\n", command.ExitUsage},
+		{"autostart --remove --port=1", "error: --remove does not go with --port", command.ExitUsage},
+		{"autostart --port=70000", "--port", command.ExitUsage},
 		{"autostart --remove", `Removed context "prod-kuberelay"`, 0},
 		{"autostart --remove", `Nothing is set up: context "prod"`, 0},
-		{"autostart --all --context=prod", "--all does not go with --context or --port", exitUsage},
-		{"autostart --all", `warning: context "lost" stays as it was`, exitFailure},
+		{"autostart --all --context=prod", "--all does not go with --context or --port", command.ExitUsage},
+		{"autostart --all", `warning: context "lost" stays as it was`, command.ExitFailure},
 		{"autostart --all --list", "dev-kuberelay", 0},
-		{"doctor --context=prod-kuberelay", `to the context "prod", which is examined here`, exitFailure},
-		{"doctor --context=prod-kuberelay", "context prod, 127.0.0.1:1\n", exitFailure},
+		{"doctor --context=prod-kuberelay", `to the context "prod", which is examined here`, command.ExitFailure},
+		{"doctor --context=prod-kuberelay", "context prod, 127.0.0.1:1\n", command.ExitFailure},
 		{"autostart --all --remove", "Removed context \"dev-kuberelay\" and its proxy.\nRemoved context \"prod-kuberelay\"", 0},
 		{"autostart --all --remove", "Nothing is set up", 0},
-		{"proxy --socket-activation", "systemd has passed no socket", exitFailure},
-		{"proxy --socket-activation --all-users", "leave out --all-users", exitFailure},
-		{"proxy --socket-activation --port=1", "leave out --address, --port", exitFailure},
+		{"proxy --socket-activation", "systemd has passed no socket", command.ExitFailure},
+		{"proxy --socket-activation --all-users", "leave out --all-users", command.ExitFailure},
+		{"proxy --socket-activation --port=1", "leave out --address, --port", command.ExitFailure},
 	} {
-		cmd := command(t, "kuberelay", strings.Fields(step.args)...)
+		cmd := programCommand(t, "kuberelay", strings.Fields(step.args)...)
 		cmd.Env = append(cmd.Env, "PATH="+home, "XDG_CONFIG_HOME="+home, "KUBECONFIG="+file)
 		r := execute(t, cmd)
 		if r.code != step.code || !strings.Contains(r.stdout+r.stderr, step.want) {
@@ -76,7 +77,7 @@ func TestAServiceWithoutItsContextAnswersAndRecovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer inherited.Close()
-	cmd := command(t, "kuberelay", "proxy", "--socket-activation", "--context=work", "--kubeconfig="+file)
+	cmd := programCommand(t, "kuberelay", "proxy", "--socket-activation", "--context=work", "--kubeconfig="+file)
 	cmd.Args = append([]string{"sh", "-c", `LISTEN_PID=$$ LISTEN_FDS=1 exec "$@"`, "sh", cmd.Path}, cmd.Args[1:]...)
 	stderr := &watched{}
 	cmd.Path, cmd.ExtraFiles, cmd.Stderr = "/bin/sh", []*os.File{inherited}, stderr
@@ -117,7 +118,7 @@ func TestAFailingPluginIsReportedWithTheCommandThatLogsIn(t *testing.T) {
 	write(t, file, `{apiVersion: v1, kind: Config, current-context: my work, clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}],
 contexts: [{name: my work, context: {cluster: c, user: u}}],
 users: [{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1beta1, command: /bin/sh, args: [-c, "echo s3cret; echo s3cret >&2; exit 7"]}}}]}`)
-	for want, p := range map[string]*process{
+	for want, p := range map[string]*servingProcess{
 		"kubectl --kubeconfig='" + file + "' --context='my work' version":        serveWith(t, "--port=0", "--kubeconfig="+file),
 		"KUBECONFIG='" + file + "' kubectl --context='my work' --user=u version": serveIn(t, []string{"KUBECONFIG=" + file}, "--port=0", "--user=u"),
 	} {

@@ -32,7 +32,7 @@ func TestTheContextOfAutostartHasOnlyTheOriginalsCredential(t *testing.T) {
 	file := server.Kubeconfig("admin")
 	check(os.WriteFile(filepath.Join(home, "systemctl"), []byte("#!/bin/sh\necho \"$XDG_CONFIG_HOME/systemd/user/$5\"\n"), 0o700))
 	kuberelay := func(args ...string) *exec.Cmd {
-		cmd := command(t, "kuberelay", args...)
+		cmd := programCommand(t, "kuberelay", args...)
 		cmd.Env = append(cmd.Env, "PATH="+home, "XDG_CONFIG_HOME="+home, "KUBECONFIG="+file)
 		return cmd
 	}

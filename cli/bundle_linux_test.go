@@ -11,7 +11,7 @@ func TestACommandThatWaitsForABundleHoldsNoLockAndEndsOnASignal(t *testing.T) {
 	dir := t.TempDir()
 	expectRun(t, 0, "", "init", "--dir="+dir, "--users=alice", emptyCluster(t, "prod"))
 	for name, flag := range map[string]string{"renew": "--config=" + filepath.Join(dir, "config.yaml"), "join": "--dir=" + dir} {
-		cmd := command(t, "kuberelay", name, "-", flag)
+		cmd := programCommand(t, "kuberelay", name, "-", flag)
 		in, _ := cmd.StdinPipe()
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -112,11 +112,3 @@ func TestANewAuthorityIsAnnounced(t *testing.T) {
 	h.expect(0, "(?s)^This replaces.*Every kubeconfig.*"+name+".*Renewed:.*SHA-256.*Left to do:\n- Give every user", "renew --new-authority")
 	h.expect(0, "alice +untrusted", "certificates")
 }
-
-func TestOnlyYesConfirmsANewAuthority(t *testing.T) {
-	for answer, confirmed := range map[string]bool{"yes\r\n": true, "y\n": false, "": false} {
-		if err := confirmNewAuthority(strings.NewReader(answer), new(strings.Builder)); (err == nil) != confirmed {
-			t.Errorf("%q: %v", answer, err)
-		}
-	}
-}

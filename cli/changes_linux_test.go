@@ -49,7 +49,7 @@ func (h teamHost) bundleFor(other teamHost) string {
 }
 
 func (h teamHost) start() (stop func()) {
-	p, err := launch.Start(command(h.t, "kuberelay", "serve", "--config="+h.path("config.yaml")))
+	p, err := launch.Start(programCommand(h.t, "kuberelay", "serve", "--config="+h.path("config.yaml")))
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -144,7 +144,7 @@ func seenOfClientGo(t *testing.T, kubeconfig string) string {
 // seenOfKuberelay calls through kuberelay proxy, which prepare may change before it starts.
 func seenOfKuberelay(t *testing.T, prepare func(*exec.Cmd), args ...string) string {
 	t.Helper()
-	cmd := command(t, "kuberelay", append([]string{"proxy", "--port=0", "--discover-servers=false"}, args...)...)
+	cmd := programCommand(t, "kuberelay", append([]string{"proxy", "--port=0", "--discover-servers=false"}, args...)...)
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

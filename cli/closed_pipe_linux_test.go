@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/fakepod"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
@@ -63,7 +64,7 @@ func TestCommandsThatServeOutliveTheReaderOfTheirLog(t *testing.T) {
 		"serve":   {configWithAuditFile(t, kubeconfig, filepath.Join(t.TempDir(), "audit")), "Serving local", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cmd := command(t, "kuberelay", strings.Fields(name+" "+c.args)...)
+			cmd := programCommand(t, "kuberelay", strings.Fields(name+" "+c.args)...)
 			cmd.Stderr = closedPipe(t)
 			stdout, err := cmd.StdoutPipe()
 			if err != nil {
@@ -83,7 +84,7 @@ func TestCommandsThatServeOutliveTheReaderOfTheirLog(t *testing.T) {
 
 func TestServeEndsWithTheCollectorOfItsLogAndAuditLog(t *testing.T) {
 	t.Parallel()
-	cmd := command(t, "kuberelay", "serve", configWithAuditFile(t, fakeapi.New(t, fakeapi.Options{}).Kubeconfig("token"), "-"))
+	cmd := programCommand(t, "kuberelay", "serve", configWithAuditFile(t, fakeapi.New(t, fakeapi.Options{}).Kubeconfig("token"), "-"))
 	cmd.Stdout = closedPipe(t)
 	cmd.Stderr = cmd.Stdout
 	wantSIGPIPE(t, cmd)
@@ -91,14 +92,14 @@ func TestServeEndsWithTheCollectorOfItsLogAndAuditLog(t *testing.T) {
 
 func TestACommandThatOnlyPrintsEndsWithItsReader(t *testing.T) {
 	t.Parallel()
-	cmd := command(t, "kuberelay", "schema")
+	cmd := programCommand(t, "kuberelay", "schema")
 	cmd.Stdout = closedPipe(t)
 	wantSIGPIPE(t, cmd)
 }
 
 func TestTheCommandOfRunEndsWithItsReader(t *testing.T) {
 	t.Parallel()
-	cmd := command(t, "kuberelay", "run", "--kubeconfig="+fakeapi.New(t, fakeapi.Options{}).Kubeconfig("token"), "--", "yes")
+	cmd := programCommand(t, "kuberelay", "run", "--kubeconfig="+fakeapi.New(t, fakeapi.Options{}).Kubeconfig("token"), "--", "yes")
 	cmd.Stdout = closedPipe(t)
 	if code := exitCodeOf(t, cmd.Run()); code != 128+int(syscall.SIGPIPE) {
 		t.Errorf("exit code %d, want that of SIGPIPE", code)
@@ -113,13 +114,13 @@ func TestAClosedOutputRollsASetupBack(t *testing.T) {
 		{"clusters", "add", "staging", "--grants-like=prod", "--config=" + filepath.Join(dir, "config.yaml"), emptyCluster(t, "staging")},
 	} {
 		var stderr strings.Builder
-		cmd := command(t, "kuberelay", args...)
+		cmd := programCommand(t, "kuberelay", args...)
 		cmd.Stdout = closedPipe(t)
 		cmd.Stderr = &stderr
-		if err := cmd.Run(); exitCodeOf(t, err) != exitFailure || !strings.Contains(stderr.String(), "broken pipe") {
+		if err := cmd.Run(); exitCodeOf(t, err) != command.ExitFailure || !strings.Contains(stderr.String(), "broken pipe") {
 			t.Errorf("%s has ended with %v: %s", args[0], err, &stderr)
 		}
-		if again := execute(t, command(t, "kuberelay", args...)); again.code != 0 {
+		if again := execute(t, programCommand(t, "kuberelay", args...)); again.code != 0 {
 			t.Fatalf("%s cannot be repeated: %+v", args[0], again)
 		}
 	}

@@ -2,19 +2,17 @@ package cli
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 var completedShells = []string{"bash", "zsh", "fish", "powershell"}
 
-func newCompletion(s streams) *cobra.Command {
+func newCompletion(s command.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion SHELL",
 		Short: "Print shell completion code for bash, zsh, fish or powershell",
@@ -39,13 +37,13 @@ COMMAND powershell | Out-String | Invoke-Expression`,
 			root := cmd.Root()
 			switch args[0] {
 			case "bash":
-				return root.GenBashCompletionV2(s.out, true)
+				return root.GenBashCompletionV2(s.Out, true)
 			case "zsh":
-				return root.GenZshCompletion(s.out)
+				return root.GenZshCompletion(s.Out)
 			case "fish":
-				return root.GenFishCompletion(s.out, true)
+				return root.GenFishCompletion(s.Out, true)
 			default:
-				return root.GenPowerShellCompletionWithDesc(s.out)
+				return root.GenPowerShellCompletionWithDesc(s.Out)
 			}
 		},
 	}
@@ -55,51 +53,5 @@ func oneShell(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 && slices.Contains(completedShells, args[0]) {
 		return nil
 	}
-	return newUsageError(cmd, fmt.Errorf("want one shell: %s", strings.Join(completedShells, ", ")))
+	return command.NewUsageError(cmd, fmt.Errorf("want one shell: %s", strings.Join(completedShells, ", ")))
 }
-
-// completeProxyFlags completes the flags that have a fixed set of values.
-func completeProxyFlags(cmd *cobra.Command, c *connection) {
-	completeUpstreamFlags(cmd, c)
-	for _, name := range []string{"address", "port", "api-prefix", "www-prefix", "accept-hosts", "accept-paths",
-		"reject-paths", "reject-methods", "keepalive", "grace-period"} {
-		complete(cmd, name)
-	}
-	_ = cmd.MarkFlagDirname("www")
-}
-
-// completeUpstreamFlags completes the flags that proxy, run and forward share.
-func completeUpstreamFlags(cmd *cobra.Command, c *connection) {
-	complete(cmd, "policy", config.Policies()...)
-	complete(cmd, "log-level", config.Levels()...)
-	complete(cmd, "log-format", config.Formats()...)
-	completeKubeconfigNames(cmd, c)
-	for _, name := range []string{"servers", "admin-address", "v"} {
-		complete(cmd, name)
-	}
-}
-
-// complete offers values for a flag, and no file names. Registering only fails for a
-// misspelt name, which a test finds.
-func complete(cmd *cobra.Command, flag string, values ...string) {
-	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
-}
-
-// completeKubeconfigNames completes the flags that take names from the kubeconfig.
-func completeKubeconfigNames(cmd *cobra.Command, c *connection) {
-	completeFromKubeconfig(cmd, c, "context", func(k *api.Config) []string { return keys(k.Contexts) })
-	completeFromKubeconfig(cmd, c, "cluster", func(k *api.Config) []string { return keys(k.Clusters) })
-	completeFromKubeconfig(cmd, c, "user", func(k *api.Config) []string { return keys(k.AuthInfos) })
-}
-
-func completeFromKubeconfig(cmd *cobra.Command, c *connection, flag string, names func(*api.Config) []string) {
-	_ = cmd.RegisterFlagCompletionFunc(flag, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		loaded, err := c.rules().Load()
-		if err != nil {
-			return nil, cobra.ShellCompDirectiveError
-		}
-		return names(loaded), cobra.ShellCompDirectiveNoFileComp
-	})
-}
-
-func keys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -63,7 +63,7 @@ func TestTheExampleInConceptsCanBeOperated(t *testing.T) {
 	t.Parallel()
 	flag := "--config=" + conceptsExample(t)
 	log := &watched{}
-	daemon := command(t, "kuberelay", "serve", flag)
+	daemon := programCommand(t, "kuberelay", "serve", flag)
 	daemon.Stdout = log
 	daemon.Stderr = log
 	if err := daemon.Start(); err != nil {

@@ -16,7 +16,7 @@ import (
 
 func TestACopyIsKnownIfTheProcessGotARelativePath(t *testing.T) {
 	h, _ := newUserHosts(t)
-	serve := command(t, "kuberelay", "serve", "--config=config.yaml")
+	serve := programCommand(t, "kuberelay", "serve", "--config=config.yaml")
 	serve.Dir = h.dir
 	p, err := launch.Start(serve)
 	noError(t, err)

@@ -89,24 +89,3 @@ clusters: [{name: s, cluster: {server: %q}}, {name: p, cluster: {server: %q}}]}`
 		})
 	}
 }
-
-func TestWhichProxiesFollowTheKubeconfig(t *testing.T) {
-	for _, tc := range []struct {
-		args []string
-		want bool
-	}{
-		{[]string{"--context=a"}, false},
-		{[]string{"--follow-kubeconfig"}, true},
-		{[]string{"--socket-activation"}, false},
-		{[]string{"--socket-activation", "--context=a"}, true},
-		{[]string{"--socket-activation", "--context=a", "--follow-kubeconfig=false"}, false},
-	} {
-		fs := newProxy(streams{}).Flags()
-		if err := fs.Parse(tc.args); err != nil {
-			t.Fatal(err)
-		}
-		if got := followsKubeconfig(fs); got != tc.want {
-			t.Errorf("%q: %v, want %v", tc.args, got, tc.want)
-		}
-	}
-}

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 )
 
 // operated is a process that operators ask: its control socket is real.
@@ -128,7 +130,7 @@ func TestOperatorsCommandsThatAreRefused(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			o := newOperated(t, admin.Status{}, tc.err)
-			if r := o.execute(t, tc.args...); r != (result{exitFailure, "", tc.want}) {
+			if r := o.execute(t, tc.args...); r != (result{command.ExitFailure, "", tc.want}) {
 				t.Errorf("%+v, want 1 and %q", r, tc.want)
 			}
 		})
@@ -139,7 +141,7 @@ func TestNotRunningIsExitCode4(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "none")
 	for _, args := range [][]string{{"status"}, {"status", "--watch"}, {"reload"}, {"drain", "c", "u"}, {"undrain", "c", "u"}, {"revoke", "a"}} {
 		r := run(t, "kuberelay", append(args, "--control-socket", socket)...)
-		if r.code != exitNotRunning || r.stdout != "" || !strings.HasPrefix(r.stderr, "error: there is no socket "+socket+": kuberelay is not running, or uses another one (--config, --control-socket") {
+		if r.code != control.ExitNotRunning || r.stdout != "" || !strings.HasPrefix(r.stderr, "error: there is no socket "+socket+": kuberelay is not running, or uses another one (--config, --control-socket") {
 			t.Errorf("%q: %+v, want exit code 4 and why", args, r)
 		}
 	}

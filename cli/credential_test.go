@@ -14,6 +14,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 // socketServer answers on a Unix socket.
@@ -49,7 +51,7 @@ func TestCredential(t *testing.T) {
 		{"v1beta1", `{"kind":"ExecCredential","apiVersion":"client.authentication.k8s.io/v1beta1"}`, "client.authentication.k8s.io/v1beta1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			cmd := command(t, "kuberelay", "credential", "--socket", socket)
+			cmd := programCommand(t, "kuberelay", "credential", "--socket", socket)
 			cmd.Env = append(cmd.Env, "KUBERNETES_EXEC_INFO="+tc.info)
 			r := execute(t, cmd)
 			var got struct {
@@ -91,10 +93,10 @@ func TestCredentialSaysWhatToDo(t *testing.T) {
 		{"no protocol", none, `{`, "KUBERNETES_EXEC_INFO is not an ExecCredential"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			cmd := command(t, "kuberelay", "credential", "--socket", tc.socket)
+			cmd := programCommand(t, "kuberelay", "credential", "--socket", tc.socket)
 			cmd.Env = append(cmd.Env, "KUBERNETES_EXEC_INFO="+tc.info)
 			r := execute(t, cmd)
-			if r.code != exitFailure || r.stdout != "" || !strings.HasPrefix(r.stderr, "error: ") || !strings.Contains(r.stderr, tc.want) {
+			if r.code != command.ExitFailure || r.stdout != "" || !strings.HasPrefix(r.stderr, "error: ") || !strings.Contains(r.stderr, tc.want) {
 				t.Errorf("%+v, want exit code 1 and %q", r, tc.want)
 			}
 			if strings.Count(r.stderr, "\n") != 1 || strings.Contains(r.stderr, "hunter2") {
@@ -102,23 +104,6 @@ func TestCredentialSaysWhatToDo(t *testing.T) {
 			}
 		})
 	}
-}
-
-// Whatever the socket answers becomes a token that is fit for a header, or an
-// error without it.
-func FuzzParseCredential(f *testing.F) {
-	for _, seed := range []string{given, "{}", `{"token":"a b","expirationTimestamp":"2026-01-02T12:10:00Z"}`, `{"token":"é"}`, "null"} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		c, err := parseCredential("s", body)
-		if err != nil {
-			return
-		}
-		if !regexp.MustCompile(`^[!-~]+$`).MatchString(c.token) || c.expires.IsZero() {
-			t.Errorf("%q: %q until %v", body, c.token, c.expires)
-		}
-	})
 }
 
 func TestToken(t *testing.T) {

@@ -7,27 +7,11 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
-
-func TestATokenIsReadAsPeopleHaveIt(t *testing.T) {
-	for _, text := range []string{"a.b.c", "a.b.c\n", "\ufeffa.b.c\r\n", "Bearer a.b.c\n", `{"kind":"ExecCredential","status":{"token":"a.b.c"}}`} {
-		if got, err := readToken("-", strings.NewReader(text)); err != nil || got.Reveal() != "a.b.c" {
-			t.Errorf("%q: %q, %v", text, got.Reveal(), err)
-		}
-	}
-	for _, text := range []string{"", "canary\ncanary", "\xff\xfec\x00", strings.Repeat("canary", int(bounded.Token))} {
-		if _, err := readToken("-", strings.NewReader(text)); err == nil || strings.Contains(err.Error(), "canary") {
-			t.Errorf("%.20q: %v, want an error without the text", text, err)
-		}
-	}
-	if _, err := readToken("canary-in-place-of-a-file", nil); err == nil || strings.Contains(err.Error(), "canary") {
-		t.Errorf("%v, want an error without the name", err)
-	}
-}
 
 func TestDoctorSaysWhoseATokenIsAndWhetherItIsRevoked(t *testing.T) {
 	var socket string
@@ -52,7 +36,7 @@ admin: {controlSocket: %s}
 		t.Errorf("%+v, want alice, and no token", r)
 	}
 	running.Revoke("alice")
-	if r := run(t, "kuberelay", args...); r.code != exitFailure || !strings.Contains(r.stdout, "an operator has revoked alice") {
+	if r := run(t, "kuberelay", args...); r.code != command.ExitFailure || !strings.Contains(r.stdout, "an operator has revoked alice") {
 		t.Errorf("%+v, want the revocation", r)
 	}
 }

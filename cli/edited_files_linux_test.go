@@ -18,6 +18,8 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 func TestCommandsKeepWhatTheyDoNotManage(t *testing.T) {
@@ -362,7 +364,7 @@ func keepsAnEditInBetween(t *testing.T, e editor, files []string) {
 	if e.api == nil || e.args[0] == "hosts" && e.prints { // it reads the file again just before it writes
 		e.wantApplied(t, want)
 	} else {
-		code := exitFailure
+		code := command.ExitFailure
 		if e.args[0] == "hosts" && e.args[1] == "remove" { // the daemon has removed the host, so it only warns
 			code = 0
 		}
@@ -374,7 +376,7 @@ func keepsAnEditInBetween(t *testing.T, e editor, files []string) {
 		}
 		if e.overwrites == "" {
 			e.succeed(t)
-		} else if r := e.run(t); r.code != exitFailure || !strings.Contains(r.stderr, "its version of") {
+		} else if r := e.run(t); r.code != command.ExitFailure || !strings.Contains(r.stderr, "its version of") {
 			t.Errorf("the edit is not reported as kept: %+v", r)
 		}
 	}
@@ -384,12 +386,12 @@ func keepsAnEditInBetween(t *testing.T, e editor, files []string) {
 }
 
 // runInto returns the command's exit code. Only a process can get SIGPIPE, but it is slow to start, so hosts add
-// stands for the operator's commands that share rollBackOnSignal.
+// stands for the operator's commands that share command.RollBackOnSignal.
 func (e *editor) runInto(t *testing.T, stdout, stderr *os.File) int {
 	if e.api != nil && e.args[0] != "hosts" {
 		return Run(append([]string{"kuberelay"}, e.args...), stdout, stderr)
 	}
-	cmd := command(t, "kuberelay", e.args...)
+	cmd := programCommand(t, "kuberelay", e.args...)
 	cmd.Env = append(cmd.Env, e.env...)
 	cmd.Stdout = stdout
 	cmd.Stderr = stderr

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
@@ -70,7 +71,7 @@ clusters: [{name: c, kubeconfig: {path: %s}}], listeners: [{name: l, address: "1
 		t.Run(name, func(t *testing.T) {
 			r := run(t, "kuberelay", args...)
 			output := r.stdout + r.stderr
-			if r.code != exitFailure || !strings.Contains(output, "/disk.img: is larger than") {
+			if r.code != command.ExitFailure || !strings.Contains(output, "/disk.img: is larger than") {
 				t.Errorf("exit code %d: %.400s", r.code, output)
 			}
 		})

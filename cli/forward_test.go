@@ -19,7 +19,7 @@ func TestForwardOutlivesItsAPIServer(t *testing.T) {
 	for _, s := range servers {
 		fakepod.Echo(s)
 	}
-	cmd := command(t, "kuberelay", "forward", "web", ":7", "-n", "shop", "--address=127.0.0.1",
+	cmd := programCommand(t, "kuberelay", "forward", "web", ":7", "-n", "shop", "--address=127.0.0.1",
 		"--kubeconfig="+servers[0].Kubeconfig("token"), "--servers="+servers[1].URL)
 	stderr := &watched{}
 	cmd.Stderr = stderr

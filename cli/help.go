@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
+
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 // Widths of help texts. Longer lines are hard to read.
@@ -18,52 +20,6 @@ const (
 	defaultWidth = 80
 	widestWidth  = 100
 )
-
-// groupOf is the annotation with a flag's heading in the help. A command that has
-// headings does not list flags without one.
-const groupOf = "kuberelay/group"
-
-// addGroup adds flags to cmd under a heading of its help.
-func addGroup(cmd *cobra.Command, heading string, add func(*pflag.FlagSet)) {
-	fs := pflag.NewFlagSet(heading, pflag.ContinueOnError)
-	fs.SortFlags = false
-	add(fs)
-	fs.VisitAll(func(f *pflag.Flag) {
-		if f.Annotations == nil {
-			f.Annotations = make(map[string][]string)
-		}
-		f.Annotations[groupOf] = []string{heading}
-	})
-	cmd.Flags().SortFlags = false
-	cmd.Flags().AddFlagSet(fs)
-}
-
-// Annotations with a command's place in its parent's help.
-const (
-	headingOf  = "kuberelay/heading"
-	positionOf = "kuberelay/position"
-)
-
-// addCommands adds subcommands to cmd under a heading of its help. The help lists headings
-// and commands in the order in which they were added; cobra would sort them by name.
-func addCommands(cmd *cobra.Command, heading string, commands ...*cobra.Command) {
-	for _, sub := range commands {
-		if sub.Annotations == nil {
-			sub.Annotations = make(map[string]string)
-		}
-		sub.Annotations[headingOf] = heading
-		sub.Annotations[positionOf] = fmt.Sprintf("%03d", len(cmd.Commands()))
-		cmd.AddCommand(sub)
-	}
-}
-
-// hideFlags leaves flags out of cmd's help and completion, because they do not act on cmd.
-// They are still accepted.
-func hideFlags(cmd *cobra.Command, names ...string) {
-	for _, name := range names {
-		cmd.Flags().Lookup(name).Hidden = true
-	}
-}
 
 // Help holds the sections of a command's help, in kubectl's order.
 type Help struct {
@@ -94,7 +50,7 @@ func HelpOf(cmd *cobra.Command) Help {
 		}
 	}
 	// cobra's own command "help" has no position, and comes last.
-	position := func(c *cobra.Command) string { return cmp.Or(c.Annotations[positionOf], "last") }
+	position := func(c *cobra.Command) string { return cmp.Or(c.Annotations[command.PositionOf], "last") }
 	slices.SortStableFunc(h.Commands, func(a, b *cobra.Command) int { return strings.Compare(position(a), position(b)) })
 	return h
 }
@@ -109,7 +65,7 @@ func writeHelp(cmd *cobra.Command, _ []string) {
 	}
 	heading := ""
 	for _, sub := range h.Commands {
-		if next := cmp.Or(sub.Annotations[headingOf], heading); next != heading {
+		if next := cmp.Or(sub.Annotations[command.HeadingOf], heading); next != heading {
 			heading = next
 			fmt.Fprintf(w, "\n%s:\n", heading)
 		}
@@ -144,7 +100,7 @@ func groups(cmd *cobra.Command) []OptionGroup {
 		if f.Hidden || f.Name == "help" {
 			return
 		}
-		switch heading := f.Annotations[groupOf]; {
+		switch heading := f.Annotations[command.GroupOf]; {
 		case len(heading) == 0:
 			rest = append(rest, f)
 		case len(gs) > 0 && gs[len(gs)-1].Heading == heading[0]:

@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
@@ -49,29 +46,6 @@ func TestDecisionsNameTheOtherHostUntilItIsRemoved(t *testing.T) {
 		got := run(t, "kuberelay", append(strings.Fields(c.command), "--control-socket", a.Path("control.sock"))...)
 		if text := got.stdout + got.stderr; !strings.Contains(text, c.want) || strings.Contains(text, c.not) {
 			t.Errorf("%s: %+v, want %q and not %q", c.command, got, c.want, c.not)
-		}
-	}
-}
-
-func TestAnySpellingOfASocketMatches(t *testing.T) {
-	dir := t.TempDir()
-	t.Chdir(dir)
-	write(t, "own.sock", "")
-	write(t, "other.sock", "")
-	write(t, "config.yaml", `apiVersion: kuberelay/v1alpha1
-kind: Configuration
-clusters: [{name: prod, kubeconfig: {path: '`+filepath.Join(dir, "prod")+`'}}]
-listeners: [{name: local, address: "127.0.0.1:0", mode: single, cluster: prod}]
-admin: {controlSocket: '`+filepath.Join(dir, "own.sock")+"'}\n")
-	for socket, want := range map[string]bool{filepath.Join(dir, "own.sock"): true, "./own.sock": true, "other.sock": false} {
-		var c control
-		cmd := &cobra.Command{}
-		c.addFlags(cmd.Flags())
-		if err := cmd.ParseFlags([]string{"--config=config.yaml", "--control-socket=" + socket}); err != nil {
-			t.Fatal(err)
-		}
-		if cfg, _ := c.configuration(cmd); (cfg != nil) != want {
-			t.Errorf("%s: found is %t, want %t", socket, cfg != nil, want)
 		}
 	}
 }

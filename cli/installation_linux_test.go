@@ -109,7 +109,7 @@ func TestAConvertedHostWorksAsTheManualSays(t *testing.T) {
 	if dropIn == nil {
 		t.Fatal("the manual has no drop-in that adds an address")
 	}
-	cmd := command(t, "kuberelay", "serve", "--config="+h.path("config.yaml"))
+	cmd := programCommand(t, "kuberelay", "serve", "--config="+h.path("config.yaml"))
 	for _, host := range []string{loopback, h.address} {
 		l, err := net.Listen("tcp", host+":"+dropIn[1])
 		noError(t, err)
@@ -157,7 +157,7 @@ func TestRootIsToldHowToGetAccess(t *testing.T) {
 func TestRBACRunsThePluginsOfAPipedConfiguration(t *testing.T) {
 	file := granted(t, emptyCluster(t, "prod")[len("--kubeconfig="):])
 	text := strings.Replace(read(t, file), "credentials:\n", "credentials:\n- {name: plugin, exec: {command: /bin/false}}\n", 1)
-	cmd := command(t, "kuberelay", "rbac", "--config=/dev/stdin", "--subject=User:a")
+	cmd := programCommand(t, "kuberelay", "rbac", "--config=/dev/stdin", "--subject=User:a")
 	cmd.Stdin = strings.NewReader(text)
 	if r := execute(t, cmd); r.code != 0 {
 		t.Errorf("%+v", r)

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
@@ -41,7 +42,7 @@ func TestInitAddJoinAndAUsersKubeconfig(t *testing.T) {
 	expect(0, "kuberelay serve "+second, "join", bundle, "--dir", filepath.Join(root, "2"))
 	expect(0, "", "check", second)
 	expect(1, "cannot read the bundle", "join", bundle+".missing")
-	expect(exitNotRunning, filepath.Join(root, "2", "admin.sock"), "status", second)
+	expect(control.ExitNotRunning, filepath.Join(root, "2", "admin.sock"), "status", second)
 
 	k, err := clientcmd.Load([]byte(expect(0, "contains the key of alice", "kubeconfig", "--client=alice", first)))
 	if err != nil {
@@ -58,18 +59,4 @@ func TestInitAddJoinAndAUsersKubeconfig(t *testing.T) {
 	expect(1, "does not accept certificates", "kubeconfig", "--client=alice", "--listener=curl", first)
 	expect(2, "cannot be combined", "kubeconfig", "--client=alice", "--issuer=corp", first)
 	expect(2, "more than zero", "kubeconfig", "--client=alice", "--valid-for=0s", first)
-}
-
-func TestASecretMakesItsFilePrivate(t *testing.T) {
-	f, err := os.OpenFile(filepath.Join(t.TempDir(), "bundle"), os.O_CREATE|os.O_WRONLY, 0o644)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if err := writeSecret(f, []byte("secret")); err != nil {
-		t.Fatal(err)
-	}
-	if info, err := f.Stat(); err != nil || info.Mode() != 0o600 || info.Size() != 6 {
-		t.Errorf("%v, %v", info, err)
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )
 
@@ -57,7 +58,7 @@ func TestKubeconfigsForPeople(t *testing.T) {
 	t.Run("several issuers", func(t *testing.T) {
 		replace(t, "match: [{uid: 1001}", `{oidc: {issuer: "https://other.example.org", audience: relay, claim: email, value: alice@example.org}}`)
 		r := run(t, "kuberelay", "kubeconfig", "--config", path, "--listener=sso")
-		if r.code != exitFailure || !strings.Contains(r.stderr, "name one with --issuer: https://login.example.org, https://other.example.org") {
+		if r.code != command.ExitFailure || !strings.Contains(r.stderr, "name one with --issuer: https://login.example.org, https://other.example.org") {
 			t.Errorf("%+v, want the issuers", r)
 		}
 		k, _ := kubeconfigOf(t, path, "--listener=sso", "--issuer=https://other.example.org", "--cluster=prod")
@@ -68,7 +69,7 @@ func TestKubeconfigsForPeople(t *testing.T) {
 	t.Run("no issuer", func(t *testing.T) {
 		replace(t, match, "{unixGroup: engineering}")
 		r := run(t, "kuberelay", "kubeconfig", "--config", path, "--listener=sso")
-		if r.code != exitFailure || !strings.Contains(r.stderr, "no client has an issuer: add a match with oidc") {
+		if r.code != command.ExitFailure || !strings.Contains(r.stderr, "no client has an issuer: add a match with oidc") {
 			t.Errorf("%+v, want what is missing", r)
 		}
 	})
@@ -102,7 +103,7 @@ func TestClientGoCallsAsThePersonWhoHasLoggedIn(t *testing.T) {
 	t.Setenv(asProgram, "1") // for the plugin, which is this program
 	t.Setenv("HOME", dir)
 
-	login := command(t, "kuberelay", "login", "--browser=false", "--kubeconfig="+kubeconfig)
+	login := programCommand(t, "kuberelay", "login", "--browser=false", "--kubeconfig="+kubeconfig)
 	login.Env = append(login.Env, "HOME="+dir, "KUBERNETES_EXEC_INFO="+withPerson)
 	if r := execute(t, login); r.code != 0 {
 		t.Fatalf("%+v", r)

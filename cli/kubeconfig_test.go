@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -157,7 +158,7 @@ func TestKubeconfigsThatCannotBe(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := run(t, "kuberelay", append([]string{"kubeconfig", "--config", path}, tc.args...)...)
-			if r.code != exitFailure || r.stdout != "" || !strings.Contains(r.stderr, tc.want) {
+			if r.code != command.ExitFailure || r.stdout != "" || !strings.Contains(r.stderr, tc.want) {
 				t.Errorf("%+v, want exit code 1 and %q", r, tc.want)
 			}
 		})

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 // TestKubeconfigsOfUIDListeners: without TLS kubectl needs no user. Over TLS it
@@ -33,7 +35,7 @@ func TestKubeconfigsOfUIDListeners(t *testing.T) {
 		}
 	}
 	r := run(t, "kuberelay", "kubeconfig", "--config", path, "--listener=uid")
-	if want := "listener uid authenticates by uid alone, over TLS, where kubectl asks for a user name and a password: let it authenticate by bearer, too"; r.code != exitFailure || r.stdout != "" || !strings.Contains(r.stderr, want) {
+	if want := "listener uid authenticates by uid alone, over TLS, where kubectl asks for a user name and a password: let it authenticate by bearer, too"; r.code != command.ExitFailure || r.stdout != "" || !strings.Contains(r.stderr, want) {
 		t.Errorf("%+v, want exit code 1 and %q", r, want)
 	}
 }

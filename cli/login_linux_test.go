@@ -20,6 +20,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )
 
@@ -45,7 +47,7 @@ users: [{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1, com
 
 func (p *person) command(info string, args ...string) *exec.Cmd {
 	p.issuer.Calls("") // Its lock orders the test's changes to the issuer before the command's calls.
-	cmd := command(p.t, "kuberelay", args...)
+	cmd := programCommand(p.t, "kuberelay", args...)
 	cmd.Env = append(cmd.Env, "HOME="+p.home, "XDG_CACHE_HOME="+p.home, "KUBECONFIG="+filepath.Join(p.home, "config"), "KUBERNETES_EXEC_INFO="+info)
 	return cmd
 }
@@ -105,7 +107,7 @@ func (p *person) token(info string) string {
 
 func TestLoginForKubectl(t *testing.T) {
 	p := newPerson(t)
-	if r := execute(t, p.command(withNobody, "login")); r.code != exitFailure || r.stdout != "" || r.stderr != "error: not logged in to "+p.issuer.URL+": run kuberelay login in a terminal, then try again\n" {
+	if r := execute(t, p.command(withNobody, "login")); r.code != command.ExitFailure || r.stdout != "" || r.stderr != "error: not logged in to "+p.issuer.URL+": run kuberelay login in a terminal, then try again\n" {
 		t.Errorf("%+v, want what to do", r)
 	}
 	token := p.token(withPerson)
@@ -188,7 +190,7 @@ func TestLoginSaysWhatIsMissing(t *testing.T) {
 			if strings.HasPrefix(c.args[0], "--issuer=http:") {
 				r = execute(t, p.command(withPerson, append([]string{"login"}, c.args...)...))
 			}
-			if r.code != exitFailure || r.stdout != "" || !strings.Contains(r.stderr, c.want) || strings.Contains(r.stderr, "hunter2") {
+			if r.code != command.ExitFailure || r.stdout != "" || !strings.Contains(r.stderr, c.want) || strings.Contains(r.stderr, "hunter2") {
 				t.Errorf("%s %q: %+v, want %q", name, c.args, r, c.want)
 			}
 		}
@@ -197,25 +199,6 @@ func TestLoginSaysWhatIsMissing(t *testing.T) {
 	cmd.Env = append(cmd.Env, "HOME=", "XDG_CACHE_HOME=")
 	if r := execute(t, cmd); !strings.Contains(r.stderr, "no directory for logins") {
 		t.Errorf("%+v, want what is missing", r)
-	}
-}
-
-func TestLoginFlagsAreChecked(t *testing.T) {
-	for args, want := range map[string]string{
-		"--callback-host=localhost --callback-port=8000 --offline-access --prompt= --auth-param=a=b,c": "",
-		"--callback-host=example.org":       `--callback-host is "example.org": want localhost or 127.0.0.1`,
-		"--callback-port=70000":             "want a port up to 65535",
-		"--offline-access=maybe":            "want true, false or auto",
-		"--auth-param=state=x":              "kuberelay sets state itself",
-		"--auth-param=hd":                   `"hd" is not NAME=VALUE`,
-		"--auth-param=a=b --auth-param=a=c": `"a" is given twice`,
-		"--colour":                          "unknown flag: --colour",
-		"callback-port=8000":                "is not a flag of kuberelay login",
-	} {
-		err := checkLoginArgs(strings.Fields("login " + args))
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q", args, err, want)
-		}
 	}
 }
 
@@ -270,7 +253,7 @@ func TestAProxyWatchesTheFileThatLoginWrites(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", p.home)
 	own := []string{"login", "--issuer=" + p.issuer.URL, "--client-id=kuberelay"}
 	saved := func(args ...string) string {
-		return savedLoginOf(&rest.Config{ExecProvider: &api.ExecConfig{Args: args}})
+		return connection.SavedLoginOf(&rest.Config{ExecProvider: &api.ExecConfig{Args: args}})
 	}
 	if text, err := os.ReadFile(saved(own...)); !strings.Contains(string(text), `"idToken":"`+token+`"`) || !strings.Contains(string(text), `"since":"2`) {
 		t.Errorf("the file lacks the token or the time of the login: %v", err)
@@ -283,7 +266,7 @@ func TestAProxyWatchesTheFileThatLoginWrites(t *testing.T) {
 	p.issuer.Calls("/device") // the count begins anew
 	for _, damaged := range []string{"", "{}", "null", `{"idToken":"`} {
 		write(t, saved(own...), damaged)
-		if r := execute(t, p.command(withPerson, "login")); r.code != exitFailure || p.issuer.Calls("/device") > 0 {
+		if r := execute(t, p.command(withPerson, "login")); r.code != command.ExitFailure || p.issuer.Calls("/device") > 0 {
 			t.Errorf("with the file %q: %+v, want an error and no new login", damaged, r)
 		}
 	}

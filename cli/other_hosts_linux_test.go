@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -81,7 +83,7 @@ func TestNoAdviceNamesARemovedHost(t *testing.T) {
 	second.awaitStatus(third.address+" +alive", true)
 	second.expect(0, "host "+first.address+": applied", "hosts remove "+third.address)
 	third.awaitStatus("was removed from the installation", true)
-	third.expect(exitDegraded, "was removed from the installation", "status --strict")
+	third.expect(control.ExitDegraded, "was removed from the installation", "status --strict")
 
 	wantNone(t, first.expect(0, "kuberelay hosts update", "users add bob"), third.address)
 	wantNone(t, first.expect(1, "(?s)no longer lists it.*Asking "+second.address, "hosts update --ssh=false"), "Asking "+third.address)
@@ -99,6 +101,6 @@ func TestTheUserNobodyIsNotAPerson(t *testing.T) {
 	if err != nil {
 		return // this system has no such user
 	}
-	expectRun(t, exitUsage, "is not a person", "users", "add", u.Username)
-	expectRun(t, exitUsage, "is not a person", "init", "--dir="+t.TempDir(), "--users="+u.Username)
+	expectRun(t, command.ExitUsage, "is not a person", "users", "add", u.Username)
+	expectRun(t, command.ExitUsage, "is not a person", "init", "--dir="+t.TempDir(), "--users="+u.Username)
 }

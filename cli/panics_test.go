@@ -5,16 +5,11 @@ package cli
 import (
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
-	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -42,7 +37,7 @@ func newUpstream(t *testing.T) string {
 }
 
 func TestAProgramWhoseStartPanicsSaysSo(t *testing.T) {
-	cmd := command(t, "kuberelay", "proxy", "--port=0", "--server="+newUpstream(t))
+	cmd := programCommand(t, "kuberelay", "proxy", "--port=0", "--server="+newUpstream(t))
 	cmd.Env = append(cmd.Env, panicAt+"=start")
 	r := execute(t, cmd)
 	if r.code == 0 || !strings.Contains(r.stderr, "error: "+guard.ErrPanicked.Error()) {
@@ -79,7 +74,7 @@ func TestTheWatchdogIsFedDespitePanics(t *testing.T) {
 			resume = manager.Hang() // the process has to hang, too
 		}
 		t.Cleanup(resume)
-		cmd := command(t, "kuberelay", "serve", "--config="+config)
+		cmd := programCommand(t, "kuberelay", "serve", "--config="+config)
 		cmd.Env = append(cmd.Env, panicAt+"="+where, "NOTIFY_SOCKET="+manager.Socket, "WATCHDOG_USEC=600000")
 		var out watched
 		cmd.Stderr = &out
@@ -106,23 +101,7 @@ func TestTheWatchdogIsFedDespitePanics(t *testing.T) {
 
 func TestStatusEndsWithAPanic(t *testing.T) {
 	o := newOperated(t, admin.Status{}, nil)
-	cmd := command(t, "kuberelay", "status", "--watch", "--control-socket", o.socket)
+	cmd := programCommand(t, "kuberelay", "status", "--watch", "--control-socket", o.socket)
 	cmd.Env = append(cmd.Env, panicAt+"=status signal")
 	wantTold(t, "status signal", execute(t, cmd).stderr)
-}
-
-func TestAHungShutdownIsEndedByForceDespiteAPanic(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		plant.At(t, "last words of the process")
-		caught, exited := make(chan os.Signal, 1), make(chan int, 1)
-		e := exitWatchdog{
-			grace: func() time.Duration { return time.Second }, log: zap.NewNop(), begun: make(chan struct{}),
-			ends: func(os.Signal) bool { return true }, exit: func(code int) { exited <- code },
-		}
-		e.relay(caught, make(chan struct{}))
-		caught <- syscall.SIGTERM
-		if code := <-exited; code != exitFailure {
-			t.Errorf("exit code %d", code)
-		}
-	})
 }

@@ -46,9 +46,9 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// command prepares the program under a name, in an environment that has no
+// programCommand prepares the program under a name, in an environment that has no
 // kubeconfig and no cluster around it.
-func command(t *testing.T, name string, args ...string) *exec.Cmd {
+func programCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Helper()
 	executable, err := os.Executable()
 	if err != nil {
@@ -76,7 +76,7 @@ func coverageDir(t *testing.T) string {
 
 // run runs a command line in this process, which has neither a kubeconfig nor a
 // cluster around it: see TestMain. What takes signals, serves, or needs another
-// environment is a process of its own: see [command].
+// environment is a process of its own: see [programCommand].
 //
 // Commands replace the process's loggers, so a parallel test must use [runProcess].
 func run(t *testing.T, name string, args ...string) result {
@@ -100,7 +100,7 @@ func run(t *testing.T, name string, args ...string) result {
 // runProcess is [run] in a new process.
 func runProcess(t *testing.T, args ...string) result {
 	t.Helper()
-	return execute(t, command(t, "kuberelay", args...))
+	return execute(t, programCommand(t, "kuberelay", args...))
 }
 
 func read(t *testing.T, path string) string {
@@ -139,8 +139,8 @@ func exitCodeOf(t *testing.T, err error) int {
 	return 0
 }
 
-// process is a program that serves.
-type process struct {
+// servingProcess is a program that serves.
+type servingProcess struct {
 	t       *testing.T
 	cmd     *exec.Cmd
 	address string // from its first line
@@ -149,23 +149,23 @@ type process struct {
 }
 
 // serveWith starts kuberelay proxy and waits for its first line.
-func serveWith(t *testing.T, args ...string) *process {
+func serveWith(t *testing.T, args ...string) *servingProcess {
 	t.Helper()
 	return serveIn(t, nil, args...)
 }
 
 // serveIn is [serveWith] in an environment that has more.
-func serveIn(t *testing.T, env []string, args ...string) *process {
+func serveIn(t *testing.T, env []string, args ...string) *servingProcess {
 	t.Helper()
-	cmd := command(t, "kuberelay", append([]string{"proxy"}, args...)...)
+	cmd := programCommand(t, "kuberelay", append([]string{"proxy"}, args...)...)
 	cmd.Env = append(cmd.Env, env...)
 	return serve(t, cmd)
 }
 
 // serve starts a command that is kuberelay proxy, and waits for its first line.
-func serve(t *testing.T, cmd *exec.Cmd) *process {
+func serve(t *testing.T, cmd *exec.Cmd) *servingProcess {
 	t.Helper()
-	p := &process{t: t, cmd: cmd, stderr: &watched{}}
+	p := &servingProcess{t: t, cmd: cmd, stderr: &watched{}}
 	cmd.Stderr = p.stderr
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
@@ -192,7 +192,7 @@ func serve(t *testing.T, cmd *exec.Cmd) *process {
 	return p
 }
 
-func (p *process) signal(s os.Signal) {
+func (p *servingProcess) signal(s os.Signal) {
 	p.t.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil {
 		p.t.Fatal(err)
@@ -200,7 +200,7 @@ func (p *process) signal(s os.Signal) {
 }
 
 // wait returns how the program ended, and what it wrote after its first line.
-func (p *process) wait() result {
+func (p *servingProcess) wait() result {
 	p.t.Helper()
 	rest := receive(p.t, "the end of standard output", p.rest)
 	return result{exitCodeOf(p.t, p.cmd.Wait()), rest, p.stderr.String()}

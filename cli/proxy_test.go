@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/pem"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -15,8 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/kuberelay/kuberelay/internal/frontend"
 )
 
 func TestProxyErrorsAreKubectls(t *testing.T) {
@@ -54,7 +51,7 @@ func TestProxyErrorsAreKubectls(t *testing.T) {
 			if !strings.Contains(tc.name, "a port") {
 				args = append([]string{"proxy", "--port=0"}, tc.args...)
 			}
-			r := execute(t, command(t, "kuberelay", args...))
+			r := execute(t, programCommand(t, "kuberelay", args...))
 			if r.code != tc.code || !same(tc.want, r.stderr) {
 				t.Errorf("exit code %d, standard error:\n%s\nwant %d:\n%s", r.code, r.stderr, tc.code, tc.want)
 			}
@@ -80,31 +77,9 @@ func TestPortInUse(t *testing.T) {
 	}
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	r := execute(t, command(t, "kuberelay", "proxy", "--port="+port))
+	r := execute(t, programCommand(t, "kuberelay", "proxy", "--port="+port))
 	if want := "error: listen tcp " + l.Addr().String() + ": bind: address already in use (choose another port with --port, or --port=0 for any free one)\n"; r.code != 1 || !strings.HasSuffix(r.stderr, want) {
 		t.Errorf("exit code %d, standard error %q, want 1, %q", r.code, r.stderr, want)
-	}
-}
-
-func TestOnlyTheProxysOwnPortGetsTheAdviceAboutPort(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, taken := net.Listen("tcp", l.Addr().String())
-	inUse := func(network string) error { return &net.OpError{Op: "listen", Net: network, Err: errors.Unwrap(taken)} }
-	for name, c := range map[string]struct {
-		err  error
-		want bool
-	}{
-		"its port":           {&frontend.OpenError{Err: inUse("tcp")}, true},
-		"its Unix socket":    {&frontend.OpenError{Err: inUse("unix")}, false},
-		"the admin server's": {inUse("tcp"), false},
-	} {
-		if got := isPortTaken(errors.Join(c.err)); got != c.want {
-			t.Errorf("%s: got %t", name, got)
-		}
 	}
 }
 
@@ -138,7 +113,7 @@ func TestProxyIgnoresSIGHUPUnderNohup(t *testing.T) {
 	}
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok") }))
 	defer upstream.Close()
-	cmd := command(t, "kuberelay", "proxy", "--port=0", "--server="+upstream.URL)
+	cmd := programCommand(t, "kuberelay", "proxy", "--port=0", "--server="+upstream.URL)
 	cmd.Path, cmd.Args = nohup, append([]string{"nohup", cmd.Path}, cmd.Args[1:]...)
 	p := serve(t, cmd)
 	p.signal(syscall.SIGHUP)
@@ -260,7 +235,7 @@ func TestNoSecretInTheLogAtAnyVerbosity(t *testing.T) {
 }
 
 func TestKubeconfigThatIsMissingIsNamed(t *testing.T) {
-	cmd := command(t, "kuberelay", "proxy", "--port=70000")
+	cmd := programCommand(t, "kuberelay", "proxy", "--port=70000")
 	cmd.Env = append(cmd.Env, "KUBECONFIG=/nonexistent/config")
 	if r := execute(t, cmd); !strings.Contains(r.stderr, "Config not found: /nonexistent/config") {
 		t.Errorf("standard error %q, want the file named", r.stderr)
@@ -269,20 +244,20 @@ func TestKubeconfigThatIsMissingIsNamed(t *testing.T) {
 
 func TestProxyAndDoctorWarnWithoutAKubeconfig(t *testing.T) {
 	const want = "no kubeconfig found (KUBECONFIG, ~/.kube/config); using localhost:8080"
-	if r := execute(t, command(t, "kuberelay", "proxy", "--port=70000")); strings.Count(r.stderr, want) != 1 {
+	if r := execute(t, programCommand(t, "kuberelay", "proxy", "--port=70000")); strings.Count(r.stderr, want) != 1 {
 		t.Errorf("proxy: standard error %q, want %q", r.stderr, want)
 	}
 	r := run(t, "kuberelay", "doctor")
 	if !strings.Contains(r.stdout, "  ! kubeconfig  "+want+"\n") || strings.Contains(r.stdout, "use https") || strings.Contains(r.stdout, "give the kubeconfig a user") {
 		t.Errorf("doctor: %s, want %q and no advice for a kubeconfig", r.stdout, want)
 	}
-	if r := execute(t, command(t, "kuberelay", "proxy", "--port=70000", "--server=http://localhost:8080")); strings.Contains(r.stderr, "no kubeconfig") {
+	if r := execute(t, programCommand(t, "kuberelay", "proxy", "--port=70000", "--server=http://localhost:8080")); strings.Contains(r.stderr, "no kubeconfig") {
 		t.Errorf("a server was named, and yet: %q", r.stderr)
 	}
 }
 
 func TestIgnoredFlagsWarnOnlyIfKubectlProxyUsesThem(t *testing.T) {
-	r := execute(t, command(t, "kuberelay", "proxy", "--port=70000", "--server=http://127.0.0.1:1", "--match-server-version", "--profile=cpu", "-n", "ns",
+	r := execute(t, programCommand(t, "kuberelay", "proxy", "--port=70000", "--server=http://127.0.0.1:1", "--match-server-version", "--profile=cpu", "-n", "ns",
 		"--cache-dir=/x", "--warnings-as-errors", "--disable-compression", "--vmodule=a=1", "--request-timeout=1s", "--log_flush_frequency=1s"))
 	for _, want := range []string{"--match-server-version has no effect", "--profile has no effect", "invalid port"} {
 		if !strings.Contains(r.stderr, want) {

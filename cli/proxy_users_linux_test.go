@@ -56,7 +56,7 @@ func TestWhoIsServedOnLoopback(t *testing.T) {
 	kubeconfig := api.Kubeconfig("secret")
 	proxy := func(args ...string) func(*testing.T) string {
 		return func(t *testing.T) string {
-			p := serve(t, command(t, "kuberelay", append(args, "--port=0", "--kubeconfig="+kubeconfig)...))
+			p := serve(t, programCommand(t, "kuberelay", append(args, "--port=0", "--kubeconfig="+kubeconfig)...))
 			t.Cleanup(func() { p.wait() }) // the test's end kills it
 			return p.address
 		}
@@ -65,7 +65,7 @@ func TestWhoIsServedOnLoopback(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "config.yaml")
 		write(t, file, fmt.Sprintf(`{apiVersion: kuberelay/v1alpha1, kind: Configuration, clusters: [{name: prod, kubeconfig: {path: %q}}],
 listeners: [{name: team, address: "127.0.0.1:0", mode: single, cluster: prod}]}`, kubeconfig))
-		cmd, out := command(t, "kuberelay", "serve", "--config="+file), &watched{}
+		cmd, out := programCommand(t, "kuberelay", "serve", "--config="+file), &watched{}
 		cmd.Stdout = out
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -108,10 +109,10 @@ func TestRBACSaysWhatIsMissing(t *testing.T) {
 		"no such credential":           {[]string{"--config", file, "--credential=x"}, 1, `has no credential "x": it has broker`},
 		"which cluster":                {[]string{"--config", configured(t, "127.0.0.1:1", "/nonexistent/cert", "")}, 1, "choose one cluster with --cluster: prod, dev"},
 		"a credential without a grant": {[]string{"--config", configured(t, "127.0.0.1:1", "/nonexistent/cert", ""), "--cluster=dev", "--credential=broker"}, 1, `no grant uses credential "broker" on cluster dev`},
-		"an unknown mode":              {[]string{"--impersonation=some"}, exitUsage, "want auto, constrained or legacy"},
-		"a subject without its kind":   {[]string{"--subject=alice"}, exitUsage, `--subject "alice": want User:NAME`},
-		"a timeout of nothing":         {[]string{"--timeout=0s"}, exitUsage, "--timeout 0s: want more than zero"},
-		"probes of a credential":       {[]string{"--credential=x", "--probe-subject=User:p"}, exitUsage, "--probe-subject cannot be combined with --credential"},
+		"an unknown mode":              {[]string{"--impersonation=some"}, command.ExitUsage, "want auto, constrained or legacy"},
+		"a subject without its kind":   {[]string{"--subject=alice"}, command.ExitUsage, `--subject "alice": want User:NAME`},
+		"a timeout of nothing":         {[]string{"--timeout=0s"}, command.ExitUsage, "--timeout 0s: want more than zero"},
+		"probes of a credential":       {[]string{"--credential=x", "--probe-subject=User:p"}, command.ExitUsage, "--probe-subject cannot be combined with --credential"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if r := run(t, "kuberelay", append([]string{"rbac"}, c.args...)...); r.code != c.code || r.stdout != "" || !strings.Contains(r.stderr, c.want) {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 func TestARepeatedFlagIsNotedAndTheLastValueCounts(t *testing.T) {
@@ -44,5 +46,5 @@ func TestEveryFlagIsAListOrNotesItsRepetition(t *testing.T) {
 		}
 	}
 	visit(Command())
-	visit(newCommand(pluginName, streams{out: os.Stdout, err: os.Stderr}))
+	visit(newCommand(pluginName, command.Streams{Out: os.Stdout, Err: os.Stderr}))
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
-	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // requesting is a daemon with bob, whose kubeconfig it returns: he can request everything.
@@ -101,19 +100,6 @@ func TestARequestAndItsApproval(t *testing.T) {
 	}
 	do(`request [0-9a-f]{10} for policy "all" is refused\n`, "status")
 	do(`does not respond like a shared listener of kuberelay`, "request", "--context=server")
-}
-
-func TestWhyARequestNoLongerWaits(t *testing.T) {
-	for want, state := range map[string]accesscontrol.GrantState{
-		"request a was replaced by request b": {Request: "b"},
-		"request a was refused":               {Denied: "a"},
-		"request a was refused: no":           {Denied: "a", DeniedReason: "no"},
-		"request a was refused, withdrawn or not approved in time: ask an operator for the reason": {Denied: "b", DeniedReason: "no"},
-	} {
-		if got := requestGoneError("a", state).Error(); got != want {
-			t.Errorf("%+v: %q, want %q", state, got, want)
-		}
-	}
 }
 
 func TestWrongRequests(t *testing.T) {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
@@ -22,13 +22,13 @@ func TestRevokeReadsATokenFromStandardInput(t *testing.T) {
 		code  int
 		want  string
 	}{
-		{"", exitFailure, "standard input: want one token"},
-		{testdaemon.BobToken + "\n" + testdaemon.AliceToken, exitFailure, "standard input: want one token"},
-		{strings.Repeat("canary", 10000), exitFailure, "at most 32 KiB"},
-		{"canary\n", exitFailure, "can match nobody on this host: no client has this token"},
+		{"", command.ExitFailure, "standard input: want one token"},
+		{testdaemon.BobToken + "\n" + testdaemon.AliceToken, command.ExitFailure, "standard input: want one token"},
+		{strings.Repeat("canary", 10000), command.ExitFailure, "at most 32 KiB"},
+		{"canary\n", command.ExitFailure, "can match nobody on this host: no client has this token"},
 		{"\ufeffBearer " + testdaemon.BobToken + "\r\n", 0, name + " is refused until the revocation is lifted"},
 	} {
-		cmd := command(t, "kuberelay", "revoke", "-", "--control-socket", r.Path("control.sock"))
+		cmd := programCommand(t, "kuberelay", "revoke", "-", "--control-socket", r.Path("control.sock"))
 		cmd.Stdin = strings.NewReader(c.input)
 		if got := execute(t, cmd); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) || strings.Contains(got.stdout+got.stderr, "canary") {
 			t.Errorf("%.30q: %+v, want %d and %q", c.input, got, c.code, c.want)
@@ -36,14 +36,6 @@ func TestRevokeReadsATokenFromStandardInput(t *testing.T) {
 	}
 	if err := r.Get(testdaemon.Pods, testdaemon.BobToken); err == nil {
 		t.Error("the token is still valid")
-	}
-}
-
-func TestARevokedTokenNamesItsOwner(t *testing.T) {
-	for revoked, want := range map[string]string{"oidc:https://x#ann": "its subject is revoked", "uid:1": "its user is revoked"} {
-		if tokenOwnerNote(revoked, revoked) != "" || !strings.Contains(tokenOwnerNote("Bearer x", revoked), want) {
-			t.Errorf("%s is explained with %q", revoked, tokenOwnerNote("Bearer x", revoked))
-		}
 	}
 }
 
@@ -57,35 +49,6 @@ func TestNoCommandEchoesASecret(t *testing.T) {
 		if got := run(t, "kuberelay", args...); got.code == 0 || strings.Contains(got.stdout+got.stderr, token) || strings.Contains(got.stderr, other) {
 			t.Errorf("%q: %+v", args, got)
 		}
-	}
-}
-
-func TestTheOutputNamesTheEffectAtEachHost(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "output")
-	out, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer out.Close()
-	hosts := &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Ended: 4, Open: 1, Used: true}, {Host: "b", Unknown: true}}, Silent: []string{"c", "10.1.0.4:7946"}}
-	if err := writeHosts(streams{out: out, err: out}, hosts, describeDrainOnHost); err != nil {
-		t.Fatal(err)
-	}
-	want := `  host a (here): watches and logs that leave it: 4; other requests and sessions still open: 1; still used, as no other API server is available
-  host b: not in its configuration; applies once it is
-warning: no response from c, 10.1.0.4:7946. `
-	if got := read(t, path); !strings.HasPrefix(got, want) {
-		t.Errorf("%s\nwant\n%s", got, want)
-	}
-}
-
-func TestARevocationSaysWhatWasOpen(t *testing.T) {
-	if text := describeRevocation(admin.Revoked{Client: "alice"}); text != "Client alice is refused until the revocation is lifted; it had nothing open." {
-		t.Errorf("without a time: %q", text)
-	}
-	hosts := &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Ended: 4, Open: 1, Used: true}, {Host: "b", Unknown: true}}}
-	if got := describeRevocation(admin.Revoked{Client: "dev/ann", Hosts: hosts, Unseen: true}); strings.Contains(got, "nothing open") || !strings.Contains(got, "lately on these hosts") {
-		t.Errorf("with gossip: %s", got)
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
+	"github.com/kuberelay/kuberelay/cli/internal/usecmd"
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
@@ -17,14 +20,10 @@ import (
 // kubectl relay.
 const pluginName = "kubectl-relay"
 
-// streams are a command's outputs. err is a file because the log's format depends on
-// whether it is a terminal.
-type streams struct{ out, err *os.File }
-
 // Run executes a command line, program name first, and returns the exit code.
 // Commands that serve handle the process's signals until they return.
 func Run(args []string, out, errout *os.File) int {
-	s := streams{out: out, err: errout}
+	s := command.Streams{Out: out, Err: errout}
 	program := filepath.Base(args[0])
 	args = args[1:]
 	if isPlugin(program) && len(args) > 0 {
@@ -38,13 +37,13 @@ func Run(args []string, out, errout *os.File) int {
 	cmd := newCommand(program, s, args...)
 	cmd.SetArgs(args)
 	ran, err := cmd.ExecuteC()
-	return exitCode(err, report(scrubbedStderr{cmd: ran}, err))
+	return control.ExitCode(err, command.Report(command.ScrubbedStderr{Cmd: ran}, err))
 }
 
 // Command returns the tree of kuberelay's commands, which write to the
 // process's standard streams.
 func Command() *cobra.Command {
-	return newCommand("kuberelay", streams{out: os.Stdout, err: os.Stderr})
+	return newCommand("kuberelay", command.Streams{Out: os.Stdout, Err: os.Stderr})
 }
 
 // isPlugin reports whether kubectl runs the program as its plugin.
@@ -52,29 +51,29 @@ func isPlugin(program string) bool { return subprocess.Name(program) == pluginNa
 
 // newCommand returns the command for a program name: the plugin is kuberelay proxy. If args begin with
 // the name of a subcommand, the other subcommands are left out.
-func newCommand(program string, s streams, args ...string) *cobra.Command {
+func newCommand(program string, s command.Streams, args ...string) *cobra.Command {
 	var cmd *cobra.Command
 	if isPlugin(program) {
-		cmd = newProxy(s)
+		cmd = usecmd.NewProxy(s)
 		cmd.Use = strings.Replace(cmd.Use, "proxy", pluginName, 1)
 		cmd.Annotations[cobra.CommandDisplayNameAnnotation] = "kubectl relay"
-		cmd.Version = version()
+		cmd.Version = command.Version()
 		cmd.SetVersionTemplate(versionLine() + "\n")
 	} else {
 		cmd = newRoot(s, args)
 	}
 	cmd.SilenceErrors = true // report prints them
 	cmd.SilenceUsage = true
-	cmd.SetOut(s.out)
-	cmd.SetErr(s.err)
+	cmd.SetOut(s.Out)
+	cmd.SetErr(s.Err)
 	cmd.SetHelpFunc(writeHelp)
 	cmd.SetFlagErrorFunc(flagError)
 	cmd.SetGlobalNormalizationFunc(dashes)
-	noteRepeatedFlags(cmd, s.err)
+	noteRepeatedFlags(cmd, s.Err)
 	return cmd
 }
 
-func newRoot(s streams, args []string) *cobra.Command {
+func newRoot(s command.Streams, args []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kuberelay COMMAND",
 		Short: "Highly available proxy for the Kubernetes API",
@@ -85,8 +84,8 @@ hosts, and per-client credentials. You can use it in three ways:
   kuberelay proxy      Keep reads and watches working when an API server fails.
   kuberelay autostart  Speed up kubectl by keeping a connection open.
   kuberelay serve      Give a team one endpoint, with rate limits and auditing.`,
-		Version:           version(),
-		Args:              knownCommand,
+		Version:           command.Version(),
+		Args:              command.KnownCommand,
 		PersistentPreRunE: refuseSecrets,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		CompletionOptions: cobra.CompletionOptions{
@@ -97,7 +96,7 @@ hosts, and per-client credentials. You can use it in three ways:
 	cmd.Flags().Bool("version", false, "Print the version.") // cobra's own would take -v
 	for _, group := range commandGroupsFor(args) {
 		for _, sub := range group.commands {
-			addCommands(cmd, group.heading, sub.build(s))
+			command.AddCommands(cmd, group.heading, sub.build(s))
 		}
 	}
 	refuseHelpForUnknown(cmd)
@@ -116,28 +115,20 @@ func refuseHelpForUnknown(root *cobra.Command) {
 			if found, _, err := root.Find(args); err == nil && found != root {
 				return nil
 			}
-			return knownCommand(root, args)
+			return command.KnownCommand(root, args)
 		}
 	}
 }
 
-// knownCommand rejects arguments that name no command.
-func knownCommand(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	return newUsageError(cmd, unknownCommand{args[0], similarCommands(cmd, args[0])})
-}
-
 // flagError names an unknown command rather than the flags that follow it, and suggests a flag for a mistyped one.
 func flagError(cmd *cobra.Command, err error) error {
-	if unknown := cmd.ValidateArgs(cmd.Flags().Args()); errors.As(unknown, new(unknownCommand)) {
+	if unknown := cmd.ValidateArgs(cmd.Flags().Args()); errors.As(unknown, new(command.UnknownCommand)) {
 		return unknown
 	}
-	if name := similarFlag(cmd, err); name != "" {
+	if name := command.SimilarFlag(cmd, err); name != "" {
 		err = fmt.Errorf("%w, did you mean --%s?", err, name)
 	}
-	return newUsageError(cmd, err)
+	return command.NewUsageError(cmd, err)
 }
 
 // dashes accepts --api_prefix for --api-prefix, as kubectl does.

@@ -1,11 +1,19 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/cli/internal/accesscmd"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/operatecmd"
+	"github.com/kuberelay/kuberelay/cli/internal/setupcmd"
+	"github.com/kuberelay/kuberelay/cli/internal/usecmd"
+)
 
 // subcommand is a command below the root that has not been built yet.
 type subcommand struct {
 	name  string
-	build func(streams) *cobra.Command
+	build func(command.Streams) *cobra.Command
 }
 
 // commandGroup is the commands below one heading of the root's help.
@@ -18,23 +26,23 @@ type commandGroup struct {
 func commandGroups() []commandGroup {
 	return []commandGroup{
 		{"Use a cluster", []subcommand{
-			{"proxy", newProxy}, {"run", newRun}, {"forward", newForward}, {"autostart", newAutostart},
-			{"login", newLogin}, {"logout", newLogout}, {"request", newRequest},
+			{"proxy", usecmd.NewProxy}, {"run", usecmd.NewRun}, {"forward", usecmd.NewForward}, {"autostart", usecmd.NewAutostart},
+			{"login", usecmd.NewLogin}, {"logout", usecmd.NewLogout}, {"request", usecmd.NewRequest},
 		}},
 		{"Set up a team's endpoint", []subcommand{
-			{"init", newInit}, {"users", newUsers}, {"clusters", newClusters}, {"hosts", newHosts}, {"join", newJoin},
-			{"serve", newServe}, {"check", newCheck}, {"kubeconfig", newKubeconfig}, {"rbac", newRBAC}, {"token", newToken},
+			{"init", setupcmd.NewInit}, {"users", setupcmd.NewUsers}, {"clusters", setupcmd.NewClusters}, {"hosts", setupcmd.NewHosts}, {"join", setupcmd.NewJoin},
+			{"serve", setupcmd.NewServe}, {"check", setupcmd.NewCheck}, {"kubeconfig", setupcmd.NewKubeconfig}, {"rbac", setupcmd.NewRBAC}, {"token", setupcmd.NewToken},
 		}},
 		{"Operate", []subcommand{
-			{"status", newStatus}, {"doctor", newDoctor}, {"reload", newReload}, {"renew", newRenew},
-			{"drain", newDrain}, {"undrain", newUndrain},
+			{"status", operatecmd.NewStatus}, {"doctor", operatecmd.NewDoctor}, {"reload", operatecmd.NewReload}, {"renew", setupcmd.NewRenew},
+			{"drain", operatecmd.NewDrain}, {"undrain", operatecmd.NewUndrain},
 		}},
 		{"Control access", []subcommand{
-			{"can-i", newCanI}, {"requests", newRequests}, {"approve", newApprove}, {"deny", newDeny},
-			{"revoke", newRevoke}, {"certificates", newCertificates}, {"sessions", newSessions},
+			{"can-i", accesscmd.NewCanI}, {"requests", accesscmd.NewRequests}, {"approve", accesscmd.NewApprove}, {"deny", accesscmd.NewDeny},
+			{"revoke", accesscmd.NewRevoke}, {"certificates", accesscmd.NewCertificates}, {"sessions", accesscmd.NewSessions},
 		}},
 		{"Other commands", []subcommand{
-			{"credential", newCredential}, {"gossip-key", newGossipKey}, {"schema", newSchema},
+			{"credential", usecmd.NewCredential}, {"gossip-key", setupcmd.NewGossipKey}, {"schema", newSchema},
 			{"completion", newCompletion}, {"version", newVersion},
 		}},
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 func subcommandNames(root *cobra.Command) (names []string) {
@@ -18,7 +20,7 @@ func subcommandNames(root *cobra.Command) (names []string) {
 }
 
 func TestOnlyTheNamedCommandIsBuilt(t *testing.T) {
-	s := streams{out: os.Stdout, err: os.Stderr}
+	s := command.Streams{Out: os.Stdout, Err: os.Stderr}
 	all := subcommandNames(Command())
 	for _, name := range all {
 		want := []string{"help", name}
@@ -50,7 +52,7 @@ func TestACommandPrintsTheSameWithoutTheOthers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		whole := newCommand("kuberelay", streams{out: out, err: out})
+		whole := newCommand("kuberelay", command.Streams{Out: out, Err: out})
 		whole.SetArgs(args)
 		err = whole.Execute()
 		out.Close()

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 func TestExitCodesOfUsage(t *testing.T) {
@@ -41,7 +43,7 @@ func TestExitCodesOfUsage(t *testing.T) {
 		{"no shell", []string{"completion"}, "error: want one shell: bash, zsh, fish, powershell\nSee 'kuberelay completion --help' for usage.\n"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if r := run(t, "kuberelay", tc.args...); r != (result{exitUsage, "", tc.want}) {
+			if r := run(t, "kuberelay", tc.args...); r != (result{command.ExitUsage, "", tc.want}) {
 				t.Errorf("%q: %+v, want exit code 2 and %q", tc.args, r, tc.want)
 			}
 		})
@@ -137,7 +139,7 @@ func TestHelpListsCommandsInGroups(t *testing.T) {
 	var check func(*cobra.Command)
 	check = func(parent *cobra.Command) {
 		for _, sub := range parent.Commands() {
-			if sub.Annotations[headingOf] == "" && sub.Name() != "help" {
+			if sub.Annotations[command.HeadingOf] == "" && sub.Name() != "help" {
 				t.Errorf("%s is in no group: add it with addCommands", sub.CommandPath())
 			}
 			check(sub)
@@ -194,7 +196,7 @@ var kubectlProxyFlags = map[string][2]string{
 
 func proxyCommand(t *testing.T) *cobra.Command {
 	t.Helper()
-	cmd, _, err := newCommand("kuberelay", streams{os.Stdout, os.Stderr}).Find([]string{"proxy"})
+	cmd, _, err := newCommand("kuberelay", command.Streams{os.Stdout, os.Stderr}).Find([]string{"proxy"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,7 +230,7 @@ func TestFlagsComplete(t *testing.T) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		_, completes := cmd.GetFlagCompletionFunc(f.Name)
 		isFile, isFree := slices.Contains(files, f.Name), slices.Contains(free, f.Name)
-		listed := len(f.Annotations[groupOf]) > 0
+		listed := len(f.Annotations[command.GroupOf]) > 0
 		if f.Value.Type() != "bool" && listed && !completes && !isFile && !isFree {
 			t.Errorf("--%s completes to file names", f.Name)
 		}

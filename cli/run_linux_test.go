@@ -34,7 +34,7 @@ type underRun struct {
 
 func newRunCommand(t *testing.T, args ...string) (cmd *exec.Cmd, tmp string) {
 	t.Helper()
-	cmd, tmp = command(t, "kuberelay", append([]string{"run"}, args...)...), t.TempDir()
+	cmd, tmp = programCommand(t, "kuberelay", append([]string{"run"}, args...)...), t.TempDir()
 	cmd.Env = append(cmd.Env, "TMPDIR="+tmp)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return cmd, tmp

@@ -3,10 +3,11 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 )
 
-func newSchema(s streams) *cobra.Command {
+func newSchema(s command.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
 		Short: "Print the JSON Schema of the configuration file",
@@ -18,9 +19,9 @@ COMMAND > kuberelay.schema.json
 echo '# yaml-language-server: $schema=kuberelay.schema.json' | cat - config.yaml`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := s.out.Write(config.Schema())
+			_, err := s.Out.Write(config.Schema())
 			return err
 		},
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // errSecretTyped is returned if a command line has a secret where a name belongs.
@@ -25,25 +25,8 @@ func refuseSecrets(cmd *cobra.Command, args []string) error {
 	}
 	for _, arg := range args {
 		if secret.Scrub(arg) != arg {
-			return newUsageError(cmd, errSecretTyped)
+			return command.NewUsageError(cmd, errSecretTyped)
 		}
 	}
 	return nil
-}
-
-var auditID = lazyregexp.New(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
-
-// scrubbedStderr writes to a command's standard error with secrets removed, because an error may quote
-// any argument.
-type scrubbedStderr struct {
-	cmd *cobra.Command
-}
-
-func (s scrubbedStderr) Write(text []byte) (int, error) {
-	typed := s.cmd.Flags().Args()
-	if s.cmd.HasParent() && s.cmd.Parent().Name() == "sessions" { // session IDs look random, but are not secrets
-		typed = slices.DeleteFunc(slices.Clone(typed), auditID.MatchString)
-	}
-	_, err := s.cmd.ErrOrStderr().Write([]byte(secret.ScrubTyped(string(text), typed...)))
-	return len(text), err
 }

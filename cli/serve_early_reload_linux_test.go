@@ -17,7 +17,7 @@ func TestSIGHUPDuringTheStartReloadsAfterIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := &watched{}
-	cmd := command(t, "kuberelay", "serve", "--config="+file)
+	cmd := programCommand(t, "kuberelay", "serve", "--config="+file)
 	cmd.Stdout = log
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {

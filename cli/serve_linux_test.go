@@ -21,7 +21,7 @@ listeners: [{name: local, address: %q, mode: shared, cluster: prod, identify: [b
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	daemon, events, log := command(t, "kuberelay", "serve", "--config="+file), &watched{}, &watched{}
+	daemon, events, log := programCommand(t, "kuberelay", "serve", "--config="+file), &watched{}, &watched{}
 	daemon.Stdout, daemon.Stderr = events, log
 	if err := daemon.Start(); err != nil {
 		t.Fatal(err)

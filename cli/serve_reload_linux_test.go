@@ -52,7 +52,7 @@ func (s reloadedServe) run(atStart, reloaded string, do func()) *watched {
 	}
 	write(atStart)
 	log := &watched{}
-	cmd := command(s.t, "kuberelay", "serve", "--config="+file)
+	cmd := programCommand(s.t, "kuberelay", "serve", "--config="+file)
 	cmd.Stdout = log
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {

@@ -34,7 +34,7 @@ listeners: [{name: tokens, address: "unix://%[1]s/api", mode: shared, identify: 
 		t.Fatal(err)
 	}
 	whileServing := func(do func()) {
-		daemon, log := command(t, "kuberelay", "serve", "--config="+file), &watched{}
+		daemon, log := programCommand(t, "kuberelay", "serve", "--config="+file), &watched{}
 		daemon.Stdout, daemon.Stderr = log, log
 		if err := daemon.Start(); err != nil {
 			t.Fatal(err)

@@ -17,10 +17,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/execsession"
-	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
@@ -169,7 +167,7 @@ func TestTheManualsCommandsForSessions(t *testing.T) {
 	earlier, id := b.shell(testdaemon.AliceToken, "command=true", "")
 	b.end(earlier, id)
 	_, id = b.shell(testdaemon.AliceToken, "command=sh", "$ cat /etc/passwd\r\n")
-	cmd := command(t, "bash", "-eo", "pipefail", "-c", `kuberelay() { "$PROGRAM" "$@" --control-socket=control; }; `+
+	cmd := programCommand(t, "bash", "-eo", "pipefail", "-c", `kuberelay() { "$PROGRAM" "$@" --control-socket=control; }; `+
 		strings.NewReplacer("3fa9c1d2", id[:8], "/var/log/kuberelay/audit.jsonl", "audit", "DROP TABLE", "cat /etc", "shop", "team-a").Replace(block))
 	cmd.Path, cmd.Dir, cmd.Env = "/bin/bash", b.Dir, append(cmd.Env, "PROGRAM="+cmd.Path)
 	if r := execute(t, cmd); r.code != 0 || strings.Count(r.stdout, "passwd") != 3 || !strings.Contains(r.stdout, "No recording is missing") {
@@ -193,25 +191,6 @@ func TestListTakesWhatItsTablePrints(t *testing.T) {
 		day.AddDate(0, 0, -2).Format("--until=2006-01-02"):  "0 No session",
 	} {
 		bastion{t: t}.want(want, strings.Fields("sessions list --directory="+storedRecordings+" "+flags)...)
-	}
-}
-
-func TestAListWithoutADirectorySaysWhatItLacks(t *testing.T) {
-	var hints strings.Builder
-	if writeListHints(&hints, admin.SessionRequest{}, execsession.List{OnlyRunning: true}); !strings.HasPrefix(hints.String(), "Only running sessions are known") {
-		t.Errorf("without a directory: %q", &hints)
-	}
-}
-
-func TestTheStateHasTheEndOfTheClustersError(t *testing.T) {
-	const cause = `"nope": executable file not found in $PATH`
-	for text, want := range map[string]string{
-		cause:                            "error: " + cause,
-		strings.Repeat("é", 100) + cause: "error: …" + strings.Repeat("é", commandWidth-1-len(cause)) + cause,
-	} {
-		if got := stateOf(recording.Session{Ended: time.Now(), EndedBy: recording.EndedByExit, Error: text}); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
 	}
 }
 
@@ -260,8 +239,8 @@ func TestCtrlCDuringPlayRestoresTheTerminal(t *testing.T) {
 	if err := unix.IoctlSetWinsize(int(side.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: 100, Row: 30}); err != nil {
 		t.Fatal(err)
 	}
-	refused := command(t, "kuberelay", "sessions", "export", file, "--format=binary")
-	cmd := command(t, "kuberelay", "sessions", "play", file, "--idle-limit=0")
+	refused := programCommand(t, "kuberelay", "sessions", "export", file, "--format=binary")
+	cmd := programCommand(t, "kuberelay", "sessions", "play", file, "--idle-limit=0")
 	refused.Stdout, refused.Stderr, cmd.Stdout, cmd.Stderr = side, side, side, side
 	if err := refused.Run(); err == nil {
 		t.Error("binary data may be written to a terminal")
@@ -280,15 +259,5 @@ func TestCtrlCDuringPlayRestoresTheTerminal(t *testing.T) {
 	rest, _ := io.ReadAll(screen) // EIO, once the command has ended
 	if err := cmd.Wait(); err != nil || !regexp.MustCompile(`(?s)^\x1b\[\?1049l.*\x1b\[\?25h`).Match(rest) {
 		t.Errorf("%v, %q", err, rest)
-	}
-}
-
-func TestTheStatusIsDegradedWhileShellsAreRefused(t *testing.T) {
-	for blocks, want := range map[bool]string{true: "AND ARE REFUSED: disk full", false: "AND RUN UNRECORDED: disk full"} {
-		s := admin.Status{Recording: &admin.RecordingStatus{Directory: "/d", Bytes: 3 << 19, FreeBytes: -1, Blocks: blocks, Error: "disk full"}, ShellsTotal: 2}
-		table := statusTable(s, time.Now(), false)
-		if !strings.Contains(table, "recordings in /d: 1.5 MiB\n") || !strings.Contains(table, "exec sessions cannot be recorded, "+strings.ToLower(want)) || !strings.Contains(table, "(2 more)") || strings.Contains(table, "ERROR: ") != blocks {
-			t.Errorf("blocks %v: \n%s", blocks, table)
-		}
 	}
 }

@@ -49,7 +49,7 @@ func TestAnAuditorSearchesForALeakedToken(t *testing.T) {
 
 func TestASearchShowsItsProgressOnATerminal(t *testing.T) {
 	terminal, side := pty(t)
-	cmd := command(t, "kuberelay", "sessions", "search", "absent", "--directory", storedRecordings)
+	cmd := programCommand(t, "kuberelay", "sessions", "search", "absent", "--directory", storedRecordings)
 	cmd.Stderr = side
 	code := exitCodeOf(t, cmd.Run())
 	side.Close()

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -12,160 +11,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
+	"github.com/kuberelay/kuberelay/internal/testing/faultystatus"
 )
 
 var now = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
-// full is a status with something of everything.
-func full() admin.Status {
-	ago := func(d time.Duration) time.Time { return now.Add(-d) }
-	return admin.Status{
-		Version: "v1.2.3", UptimeSeconds: 3 * 3600,
-		Clusters: []admin.ClusterStatus{
-			{Name: "prod", Ready: true, Policy: "sticky", Upstreams: []admin.UpstreamStatus{
-				{ID: "10.0.0.11:6443", State: "READY", Since: ago(3 * time.Hour), Breaker: "closed", InFlight: 3, Streams: 2, Clients: 4, Requests: 600, Latency: []float64{900, 12.4, 0}},
-				{ID: "10.0.0.12:6443", State: "DOWN", Since: ago(5 * time.Second), Breaker: "open", Reason: "connection\nrefused\x1b[31m", Draining: true},
-			}},
-			{Name: "dev", Ready: true},
-		},
-		Listeners: []admin.ListenerStatus{
-			{Name: "team", Address: "127.0.0.1:8443", Mode: "shared", Cluster: "prod", TLS: true, Identify: []string{"bearer", "oidc"}},
-			{Name: "me", Address: "127.0.0.1:8002", Mode: "single", Cluster: "prod"},
-		},
-		Config: &admin.ConfigStatus{File: "/etc/kuberelay/config.yaml", Hash: "abd", LoadedAt: ago(2 * time.Hour), LastReload: &admin.ReloadStatus{OK: true, At: ago(2 * time.Hour)}},
-		Clients: []admin.ClientStatus{
-			{Name: "alice", InFlight: 1, Watches: 2, Requests: 4711, LastSeen: ago(time.Second)},
-			{Name: "bob", Revoked: true},
-			{Name: "carol", Revoked: true, RevokedUntil: now.Add(24 * time.Hour), Requests: 1, LastSeen: ago(time.Hour)},
-			{Name: "dave"},
-		},
-		ClientsTotal: 2000,
-		Credentials: []admin.CredentialStatus{
-			{Name: "broker", ExpiresAt: now.Add(10 * time.Minute)},
-			{Name: "eks", ExpiresAt: ago(time.Minute), Error: "exec plugin: exit code 1"},
-			{Name: "static"},
-		},
-		Node: "bastion-1",
-		Peers: []admin.PeerStatus{
-			{Name: "bastion-1", Self: true, State: "alive", UDP: "ok"},
-			{Name: "bastion-2", State: "alive", LastHeard: ago(time.Second), Version: "v1.2.3", ConfigHash: "abc", UDP: "blocked"},
-			{Name: "bastion-3", State: "dead", LastHeard: ago(10 * time.Minute), UDP: "unknown"},
-		},
-		Events: []admin.Event{
-			{At: ago(5 * time.Second), Kind: "state", Cluster: "prod", Upstream: "10.0.0.12:6443", Text: "DOWN, was READY:\nrefused"},
-			{At: ago(time.Hour), Kind: "revoke", Client: "bob", Text: "revoked"},
-			{At: ago(3 * time.Hour), Kind: "process", Text: "started"},
-			{Kind: "4"}, {Kind: "5"}, {Kind: "6"},
-		},
-	}
-}
-
-const fullTable = `kuberelay v1.2.3 on bastion-1, up 3h
-configuration /etc/kuberelay/config.yaml, loaded 120m ago
-
-WARNING: credential eks: exec plugin: exit code 1
-  → restore its file, or repair its exec plugin or the credential that requests it; kuberelay doctor shows the error
-WARNING: API server 10.0.0.12:6443 of cluster prod is DOWN: connection refused [31m
-  → check each affected server: kuberelay keeps probing
-WARNING: peer bastion-2 has a different configuration; it does not say in which section
-  → copy the right configuration file and the files that it names to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order
-NOTICE: peer bastion-2 responds over TCP only
-  → allow UDP to and from
-NOTICE: peer bastion-3 is dead
-  → is it running with this host's gossip key, and is its gossip port open both ways, TCP and UDP?
-
-CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS   CLIENTS   REQUESTS   LATENCY   VERSION   REASON
-prod      10.0.0.11:6443   READY           3h      closed    3           2         4         600        12ms      -         -
-prod      10.0.0.12:6443   DOWN,DRAINING   5s      open      0           0         0         0          -         -         connection refused [31m
-dev       -                -               -       -         -           -         -         -          -         -         -
-Load balancing in prod: the policy sticky keeps each client on one server; least-request would spread its requests.
-
-LISTENER   ADDRESS          MODE     CLUSTER   TLS   IDENTIFY
-team       127.0.0.1:8443   shared   prod      yes   bearer,oidc
-me         127.0.0.1:8002   single   prod      no    -
-
-CLIENT   IN-FLIGHT   WATCHES   UPGRADES   REQUESTS   SEEN   REVOKED
-alice    1           2         0          4711       1s     -
-bob      0           0         0          0          -      until lifted
-carol    0           0         0          1          60m    24h left
-(1 more has made no requests)
-(1996 more)
-
-PEER        STATE   HEARD   VERSION   CONFIG    UDP
-bastion-2   alive   1s      v1.2.3    DIFFERS   blocked
-bastion-3   dead    10m     -         -         unknown
-
-CREDENTIAL   EXPIRES   ERROR
-broker       in 10m    -
-eks          60s ago   exec plugin: exit code 1
-static       unknown   -
-
-AGO   EVENT     OF                    WHAT
-5s    state     prod 10.0.0.12:6443   DOWN, was READY: refused
-60m   revoke    bob                   revoked
-3h    process   -                     started
--     4         -                     -
--     5         -                     -
-`
-
-func TestStatusTable(t *testing.T) {
-	if d := cmp.Diff(fullTable, statusTable(full(), now, false)); d != "" {
-		t.Error(d)
-	}
-	s := admin.Status{Version: "v1", Draining: true, Isolated: true, IsolatedReason: "2 of 2 peers reach a:6443", Config: &admin.ConfigStatus{
-		File: "/k.yaml", LoadedAt: now, LastReload: &admin.ReloadStatus{At: now.Add(-time.Minute), Error: "k.yaml:3: a\nk.yaml:4: b"},
-	}}
-	s.Stalled = []admin.StallStatus{{What: "gossip", Part: "hooks", Since: now.Add(-14 * time.Second)}, {What: "reload", Since: now.Add(-time.Minute)}}
-	s.WebhookError = "chat.example.org answers with status 404"
-	s.AdminError = "admin server on 127.0.0.1:9801: gone"
-	s.Audit = &admin.AuditStatus{Blocks: true, Error: "audit log /a: no space left on device"}
-	s.Files = []admin.FileStatus{{What: "state file", Path: "/s", Error: "read-only file system"}}
-	s.Peers = []admin.PeerStatus{{Name: "n1", Self: true, Address: "10.1.0.1:7946", NameConflict: "10.1.0.2:7946"}}
-	want := "kuberelay v1, up 0s, stopping\n" +
-		`configuration /k.yaml, loaded 0s ago
-
-ERROR: a part of the process is stuck, so its status may be out of date: gossip (hooks) has not moved for 14s
-ERROR: a part of the process is stuck, so its status may be out of date: reload has not moved for 60s
-  → unless a watchdog does so, restart kuberelay
-ERROR: the state file /s cannot be used: read-only file system
-  → remove the cause: kuberelay tries again every second; do not restart it before
-ERROR: the last reload was refused 60s ago, so the previous configuration stays in effect
-  k.yaml:3: a
-  k.yaml:4: b
-  → correct it, then run kuberelay reload
-ERROR: audit events cannot be written, and requests that change something are refused: audit log /a: no space left on device
-  → free some space, or make the file system writable: it resumes by itself
-WARNING: the admin server has failed: admin server on 127.0.0.1:9801: gone
-  → restart kuberelay
-WARNING: the webhook does not accept notices: chat.example.org answers with status 404
-  → repair the receiver, or correct its address; kuberelay requests has what approvers have missed
-NOTICE: the process is stopping, and finishes the requests in flight
-  → wait until it has exited
-NOTICE: two hosts are named n1, at 10.1.0.1:7946 and 10.1.0.2:7946
-  → stop one of them, or give it another gossip.nodeName and restart it
-NOTICE: this host seems cut off: 2 of 2 peers reach a:6443
-  → check the network between this host and the API servers
-`
-	if d := cmp.Diff(want, statusTable(s, now, false)); d != "" {
-		t.Error(d)
-	}
-}
-
 func TestStatusExitCodes(t *testing.T) {
-	down := full()
+	down := faultystatus.Full(now)
 	down.Clusters[1] = admin.ClusterStatus{Name: "dev", Reason: "no API server is usable"}
-	refused := full()
+	refused := faultystatus.Full(now)
 	earlier := time.Now().Add(-10 * time.Hour)
 	refused.Config.LastReload = &admin.ReloadStatus{At: earlier}
-	recorded, gap, blocked, hung := full(), full(), full(), full()
+	recorded, gap, blocked, hung := faultystatus.Full(now), faultystatus.Full(now), faultystatus.Full(now), faultystatus.Full(now)
 	hung.Stalled = []admin.StallStatus{{What: "health checks of cluster prod", Part: "10.0.0.11:6443", Since: earlier}}
 	recorded.Audit = &admin.AuditStatus{Blocks: true}
 	gap.Audit = &admin.AuditStatus{Error: "no space left on device"}
 	blocked.Audit = &admin.AuditStatus{Blocks: true, Error: "no space left on device"}
-	closed, unsaved := full(), full()
+	closed, unsaved := faultystatus.Full(now), faultystatus.Full(now)
 	unsaved.Files = []admin.FileStatus{{What: "state file", Path: "/s", Error: "read-only file system"}}
 	closed.Audit = &admin.AuditStatus{Blocks: true, BlocksReads: true, Error: "no space left on device"}
 	for _, tc := range []struct {
@@ -174,7 +38,7 @@ func TestStatusExitCodes(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{"all is well", full(), 0, ""},
+		{"all is well", faultystatus.Full(now), 0, ""},
 		{"a cluster is not ready", down, 3, "error: degraded: cluster dev is not ready: no API server is usable\n"},
 		{"a reload was refused", refused, 3, "error: degraded: the last reload was refused 10h ago, so the previous configuration stays in effect\n"},
 		{"a part stands still", hung, 3, "error: degraded: a part of the process is stuck, so its status may be out of date: health checks of cluster prod (10.0.0.11:6443) has not moved for 10h\n"},
@@ -213,7 +77,7 @@ func TestStatusGivesALongReasonOnce(t *testing.T) {
 	}
 	defer both.Close()
 	code := Run([]string{"kuberelay", "status", "--control-socket", o.socket}, both, both)
-	if got := read(t, both.Name()); code != exitDegraded || strings.Count(got, reason) != 1 ||
+	if got := read(t, both.Name()); code != control.ExitDegraded || strings.Count(got, reason) != 1 ||
 		!strings.Contains(got, "→ check the kubeconfig's") || strings.Contains(got, "network") {
 		t.Errorf("exit code %d, want the reason once, and advice about the kubeconfig:\n%s", code, got)
 	}
@@ -222,31 +86,9 @@ func TestStatusGivesALongReasonOnce(t *testing.T) {
 	}
 }
 
-func TestTheTableGivesEachProblemItsReason(t *testing.T) {
-	const reason = "certificate kube-apiserver, issued by kubernetes, is not signed by the cluster's CA: is it a server of this cluster?"
-	s := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Reason: "a, b are MISCONFIGURED (" + reason + ")"}}}
-	for _, id := range []string{"a", "b"} {
-		s.Clusters[0].Upstreams = append(s.Clusters[0].Upstreams, admin.UpstreamStatus{ID: id, State: "MISCONFIGURED", Reason: reason})
-		s.Events = append(s.Events, admin.Event{Upstream: id, Text: "MISCONFIGURED: " + reason})
-	}
-	mixed := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{
-		{State: "MISCONFIGURED", Cause: "certificate-ca"}, {State: "DOWN", Cause: "no-route"},
-	}}}}
-	if got := statusTable(mixed, now, false); !strings.Contains(got, "certificates") || !strings.Contains(got, "firewall") {
-		t.Errorf("want advice for both servers:\n%s", got)
-	}
-
-	s.Clusters[0].Ready, s.Events = true, nil
-	s.Credentials = []admin.CredentialStatus{{Name: "eks", Error: strings.Repeat("the plugin fails ", 9)}}
-	got := statusTable(s, now, false)
-	if strings.Count(got, reason) != 2 || strings.Count(got, "the plugin fails") != 9 {
-		t.Errorf("want each problem with its own reason, and none of them in the tables:\n%s", got)
-	}
-}
-
 func TestStatusOfAnAdminAddress(t *testing.T) {
 	server, err := admin.New(admin.Config{Address: "127.0.0.1:0"}, admin.Options{
-		Status: full, Ready: func() error { return nil }, Registry: admin.NewMetrics(admin.Build{}).Registry(),
+		Status: func() admin.Status { return faultystatus.Full(now) }, Ready: func() error { return nil }, Registry: admin.NewMetrics(admin.Build{}).Registry(),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -288,8 +130,8 @@ func TestStatusOfAStoppedProcess(t *testing.T) {
 }
 
 func TestWatchEndsWithASignal(t *testing.T) {
-	o := newOperated(t, full(), nil)
-	cmd := command(t, "kuberelay", "status", "--watch", "--control-socket", o.socket)
+	o := newOperated(t, faultystatus.Full(now), nil)
+	cmd := programCommand(t, "kuberelay", "status", "--watch", "--control-socket", o.socket)
 	var out watched
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
@@ -304,68 +146,5 @@ func TestWatchEndsWithASignal(t *testing.T) {
 	}
 	if strings.Contains(out.String(), "\x1b") {
 		t.Error("what is no terminal was cleared")
-	}
-}
-
-func TestWatchWaitsForAProcessThatRestarts(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	answers := make(chan error, 3)
-	answers <- nil
-	answers <- errors.New("kuberelay is not running")
-	answers <- nil
-	ticks := make(chan time.Time, 3)
-	ticks <- now
-	ticks <- now
-	var out strings.Builder
-	size := func() (int, int) { return 80, 24 }
-	v := viewer{out: &out, screen: &screen{out: &out, size: size}, now: func() time.Time { return now }, ask: func(context.Context) (admin.Status, error) {
-		if len(answers) == 1 {
-			defer cancel()
-		}
-		return admin.Status{Version: "v1"}, <-answers
-	}}
-	if err := v.watch(ctx, ticks); err != nil {
-		t.Fatal(err)
-	}
-	frame := func(lines ...string) string {
-		return "\x1b[H" + strings.Join(lines, "\x1b[K\r\n") + "\x1b[K\x1b[J"
-	}
-	want := frame("12:00:00, every 2s; Ctrl-C ends", "", "kuberelay v1, up 0s") +
-		frame("12:00:00 kuberelay is not running", "The last known status follows.", "", "kuberelay v1, up 0s")
-	if d := cmp.Diff(want, out.String()); d != "" {
-		t.Error(d)
-	}
-}
-
-func TestTheScreenHoldsWhatFits(t *testing.T) {
-	for name, tc := range map[string]struct {
-		width, height int
-		text, want    string
-	}{
-		"all of it":         {6, 3, "one\ntwo\nthree\n", "one|two|three"},
-		"a line too many":   {60, 3, "one\ntwo\nthree\nfour\n", "one|two|(2 more lines: the window is too small)"},
-		"a line too long":   {6, 3, "12345\n123456\nééééééé\n", "12345|1234…|éééé…"},
-		"hardly anything":   {2, 1, "one\ntwo\n", "…"},
-		"nothing to be cut": {5, 3, "", ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			var out strings.Builder
-			s := screen{&out, func() (int, int) { return tc.width, tc.height }}
-			if err := s.show(tc.text); err != nil {
-				t.Fatal(err)
-			}
-			got := strings.NewReplacer(home, "", clearBelow, "", clearLine+"\r\n", "|", clearLine, "").Replace(out.String())
-			if got != tc.want {
-				t.Errorf("%q, want %q", got, tc.want)
-			}
-		})
-	}
-}
-
-func TestLatency(t *testing.T) {
-	for want, ms := range map[string][]float64{"": nil, "0.1ms": {5, .1, 0}, "9.9ms": {9.9}, "10ms": {10.2}, "999ms": {999.4}, "1.0s": {1000}} {
-		if got := latency(ms); got != want {
-			t.Errorf("latency(%v) = %q, want %q", ms, got, want)
-		}
 	}
 }

@@ -7,11 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/workstation/runfiles"
 )
 
 func TestErrorsSuggestTheNextStep(t *testing.T) {
@@ -30,16 +29,16 @@ listeners: [{name: local, address: %q, mode: shared, cluster: prod, identify: [b
 		code int
 		want string
 	}{
-		{[]string{"proxy", "--prot=1"}, exitFailure, "unknown flag: --prot, did you mean --port?"},
-		{[]string{"run", "--readonly"}, exitUsage, "did you mean --read-only?"},
-		{[]string{"proxy", "-x"}, exitFailure, "in -x\n"},
-		{[]string{"unrevoke", "alice"}, exitUsage, "did you mean revoke --lift?"},
-		{[]string{"logs"}, exitUsage, "did you mean kubectl logs or journalctl"},
-		{[]string{"proxy", "--kubeconfig", kubeconfig, "--context=faek"}, exitFailure, `did you mean "fake"?`},
-		{[]string{"status", "--control-socket=absent.sock"}, exitNotRunning, "start it with --admin-address="},
-		{[]string{"serve", "--config", file}, exitFailure, "already running: kuberelay status --config="},
+		{[]string{"proxy", "--prot=1"}, command.ExitFailure, "unknown flag: --prot, did you mean --port?"},
+		{[]string{"run", "--readonly"}, command.ExitUsage, "did you mean --read-only?"},
+		{[]string{"proxy", "-x"}, command.ExitFailure, "in -x\n"},
+		{[]string{"unrevoke", "alice"}, command.ExitUsage, "did you mean revoke --lift?"},
+		{[]string{"logs"}, command.ExitUsage, "did you mean kubectl logs or journalctl"},
+		{[]string{"proxy", "--kubeconfig", kubeconfig, "--context=faek"}, command.ExitFailure, `did you mean "fake"?`},
+		{[]string{"status", "--control-socket=absent.sock"}, control.ExitNotRunning, "start it with --admin-address="},
+		{[]string{"serve", "--config", file}, command.ExitFailure, "already running: kuberelay status --config="},
 	} {
-		r := execute(t, command(t, "kuberelay", tc.args...))
+		r := execute(t, programCommand(t, "kuberelay", tc.args...))
 		if r.code != tc.code || !strings.Contains(r.stderr, tc.want) {
 			t.Errorf("%q: %+v, want exit code %d and %q", tc.args, r, tc.code, tc.want)
 		}
@@ -48,30 +47,9 @@ listeners: [{name: local, address: %q, mode: shared, cluster: prod, identify: [b
 
 func TestProxyLogsItsContext(t *testing.T) {
 	kubeconfig := fakeapi.New(t, fakeapi.Options{}).Kubeconfig("token")
-	p := serve(t, command(t, "kuberelay", "proxy", "--port=0", "--kubeconfig", kubeconfig))
+	p := serve(t, programCommand(t, "kuberelay", "proxy", "--port=0", "--kubeconfig", kubeconfig))
 	p.signal(os.Kill)
 	if r := p.wait(); !strings.Contains(r.stderr, `"context":"fake","cluster":"default"`) {
 		t.Errorf("the log does not name the context:\n%s", r.stderr)
-	}
-}
-
-func TestStatusSaysWhetherThereIsFailover(t *testing.T) {
-	for _, line := range []string{"failover between 3 API servers", "no failover: one address only"} {
-		s := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Failover: line}}}
-		if got := statusTable(s, time.Now(), false); !strings.Contains(got, "Cluster prod has "+line+".\n") {
-			t.Errorf("want %q in:\n%s", line, got)
-		}
-	}
-}
-
-func TestNestedRunNamesTheOuterRestrictions(t *testing.T) {
-	t.Setenv(runfiles.Variable, "prod --read-only")
-	var o runOptions
-	if got := o.describePermissions(); !strings.Contains(got, "prod --read-only") || strings.Contains(got, "all of") {
-		t.Errorf("nested: %q", got)
-	}
-	o.conn.kubeconfig = "another"
-	if got := o.describePermissions(); got != "all of your permissions" {
-		t.Errorf("with --kubeconfig: %q", got)
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -33,7 +35,7 @@ func newTeam(t *testing.T) team {
 	second.awaitStatus("alive .* same", true)
 
 	// This ssh runs the command for the second host, whose files are in another directory.
-	program := command(t, "kuberelay")
+	program := programCommand(t, "kuberelay")
 	var environment string
 	for _, variable := range program.Env {
 		environment += message.ShellWord(variable) + " "
@@ -147,7 +149,7 @@ func TestNothingIsRevokedOrSentFromAStoppedOrJoinedHost(t *testing.T) {
 	m.stop()
 	before := read(t, m.path("config.yaml"))
 	for _, command := range []string{"users reissue ci" + m.writing("new"), "users remove ci --revoke", "hosts update --ssh=false"} {
-		m.expect(exitNotRunning, "only a running kuberelay", command)
+		m.expect(control.ExitNotRunning, "only a running kuberelay", command)
 		m.second.expect(1, "the CA key is not on this host", command)
 	}
 	wantNone(t, m.second.expect(1, "the CA key is not on this host", "users add job --auth=token"+m.writing("new")), "ClusterRole")
@@ -170,7 +172,7 @@ func TestHostsUpdateSendsNothingThatThisHostRefuses(t *testing.T) {
 		t.Error("the damaged kubeconfig was sent")
 	}
 	m.update(1, "there is no host", "typo.example.org")
-	m.expect(exitUsage, "--ssh is empty", "hosts update --ssh=")
+	m.expect(command.ExitUsage, "--ssh is empty", "hosts update --ssh=")
 }
 
 func TestHostsUpdateRotatesTheCAAndTheGossipKey(t *testing.T) {
@@ -240,7 +242,7 @@ func TestAUserWhoseRolesCannotBePrintedLeavesNothing(t *testing.T) {
 	noError(t, err)
 	defer full.Close()
 	file, before := filepath.Join(t.TempDir(), "carol"), read(t, first.path("config.yaml"))
-	cmd := command(t, "kuberelay", "users", "add", "carol", "--auth=certificate", "--write-kubeconfig="+file, "--config="+first.path("config.yaml"))
+	cmd := programCommand(t, "kuberelay", "users", "add", "carol", "--auth=certificate", "--write-kubeconfig="+file, "--config="+first.path("config.yaml"))
 	var stderr strings.Builder
 	cmd.Stdout, cmd.Stderr = full, &stderr
 	if cmd.Run() == nil || !strings.Contains(stderr.String(), "rolled back") || read(t, first.path("config.yaml")) != before {

@@ -66,7 +66,7 @@ func TestTwoHostsAndTwoClientsFromThePage(t *testing.T) {
 
 	shell := func(dir, script string) *exec.Cmd {
 		cmd := exec.Command("sh", "-ec", script)
-		cmd.Dir, cmd.Env = dir, command(t, "kuberelay").Env
+		cmd.Dir, cmd.Env = dir, programCommand(t, "kuberelay").Env
 		cmd.Env = append(cmd.Env, "HOME="+home, "PATH="+home+":"+os.Getenv("PATH"))
 		return cmd
 	}

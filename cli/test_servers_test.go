@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,19 +41,6 @@ func TestTestServersGetBalancingAndFailover(t *testing.T) {
 	for text, want := range map[string]int{"without verification": 1, "the token is not sent": 1, "localhost:8080": 0, "dropped": 0} {
 		if strings.Count(log, text) != want {
 			t.Errorf("want %q %d times in:\n%s", text, want, log)
-		}
-	}
-}
-
-func TestServersDoesNotReplaceTheKubeconfigsServer(t *testing.T) {
-	for _, server := range []string{"http://localhost:8080", "https://api.test"} {
-		c := connection{kubeconfig: filepath.Join(t.TempDir(), "config")}
-		text := `{kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: "` + server + `"}}]}`
-		if err := os.WriteFile(c.kubeconfig, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if c.promoteServer([]string{"https://other.test"}); c.overrides.ClusterInfo.Server != "" {
-			t.Errorf("%s was replaced", server)
 		}
 	}
 }

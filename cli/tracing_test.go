@@ -13,10 +13,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
-
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
 )
 
 // spansAt is a collector that keeps what it gets as bytes.
@@ -56,7 +52,7 @@ func parentEcho(t *testing.T) *httptest.Server {
 }
 
 // A request through kuberelay proxy, with secrets wherever there is room.
-func askWithCanaries(t *testing.T, p *process) string {
+func askWithCanaries(t *testing.T, p *servingProcess) string {
 	t.Helper()
 	url := "http://" + p.address + "/api/v1/namespaces/team-a/secrets/canary-name?token=canary-query"
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url, strings.NewReader("canary-body"))
@@ -133,33 +129,5 @@ func TestTracesThatCannotBeSentStopNobody(t *testing.T) {
 				t.Errorf("standard error %s, want %q in it", r.stderr, tc.log)
 			}
 		})
-	}
-}
-
-func TestSecondSignalDoesNotWaitForTheCollector(t *testing.T) {
-	away, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer away.Close()
-	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+away.Addr().String())
-	t.Setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "60000") // so that only the end gives up
-	core, logs := observer.New(zap.WarnLevel)
-	on := newTraces(zap.New(core))
-	gaveUp := func() bool { return logs.FilterMessage("the last spans were not sent").Len() > 0 }
-	_, span := on.forRequests().Tracer.Start(t.Context(), "s")
-	span.End()
-	begun, told := time.Now(), interrupted{signal: syscall.SIGTERM}
-	if err := on.end(told); err != error(told) {
-		t.Errorf("error %v, want the signal", err)
-	}
-	if gaveUp() {
-		t.Error("the end has waited for the collector")
-	}
-	if err := on.end(nil); err != nil { // which the collector keeps waiting
-		t.Errorf("error %v, want none: the program has not failed", err)
-	}
-	if took := time.Since(begun); took < flushTimeout || !gaveUp() {
-		t.Errorf("ended after %v with the log %v, want it to give up after %v", took, logs.All(), flushTimeout)
 	}
 }

@@ -119,7 +119,7 @@ func (r released) client(h teamHost, kubeconfig string) *rest.Config {
 		c.CertData = r.validNow(h.t, c.CertData)
 		return c
 	}
-	program := command(h.t, c.ExecProvider.Command)
+	program := programCommand(h.t, c.ExecProvider.Command)
 	c.ExecProvider.Command = program.Path
 	for _, variable := range program.Env {
 		name, value, _ := strings.Cut(variable, "=")

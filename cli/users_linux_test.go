@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -28,20 +29,20 @@ func TestUsersAreAddedListedAndRemoved(t *testing.T) {
 		stdout, stderr string
 	}{
 		{"users list", 0, "alice (other) prod read", ""},
-		{"users add root", exitUsage, "", "is not a person"},
-		{"users add ann --replace", exitUsage, "", "need --credential-from"},
-		{"users add ann --auth=password --write-kubeconfig=k", exitUsage, "", "want certificate or token"},
-		{"users add ann --auth=token", exitUsage, "", "--write-kubeconfig is missing"},
-		{"users add ann --auth=token --write-kubeconfig=-", exitUsage, "", "needs a file"},
-		{"users add ann --auth=token --write-kubeconfig=k --replace", exitUsage, "", "only for a new user"},
-		{"users add ann --write-kubeconfig=k", exitUsage, "", "needs --auth"},
-		{"users add ann --valid-for=1h", exitUsage, "", "needs --auth"},
-		{"users add ann --auth=token --write-kubeconfig=k --valid-for=1h", exitUsage, "", "only for a certificate"},
-		{"users add ann --auth=certificate --write-kubeconfig=k --valid-for=0", exitUsage, "", "more than zero"},
-		{"users reissue ann --write-kubeconfig=k --context-prefix=\x1b", exitUsage, "", "control characters"},
-		{"users add system:admin --auth=token --write-kubeconfig=k", exitUsage, "", "is reserved"},
-		{"users reissue alice", exitUsage, "", "--write-kubeconfig is missing"},
-		{"users add ann --credential-from=", exitUsage, "", "is empty"},
+		{"users add root", command.ExitUsage, "", "is not a person"},
+		{"users add ann --replace", command.ExitUsage, "", "need --credential-from"},
+		{"users add ann --auth=password --write-kubeconfig=k", command.ExitUsage, "", "want certificate or token"},
+		{"users add ann --auth=token", command.ExitUsage, "", "--write-kubeconfig is missing"},
+		{"users add ann --auth=token --write-kubeconfig=-", command.ExitUsage, "", "needs a file"},
+		{"users add ann --auth=token --write-kubeconfig=k --replace", command.ExitUsage, "", "only for a new user"},
+		{"users add ann --write-kubeconfig=k", command.ExitUsage, "", "needs --auth"},
+		{"users add ann --valid-for=1h", command.ExitUsage, "", "needs --auth"},
+		{"users add ann --auth=token --write-kubeconfig=k --valid-for=1h", command.ExitUsage, "", "only for a certificate"},
+		{"users add ann --auth=certificate --write-kubeconfig=k --valid-for=0", command.ExitUsage, "", "more than zero"},
+		{"users reissue ann --write-kubeconfig=k --context-prefix=\x1b", command.ExitUsage, "", "control characters"},
+		{"users add system:admin --auth=token --write-kubeconfig=k", command.ExitUsage, "", "is reserved"},
+		{"users reissue alice", command.ExitUsage, "", "--write-kubeconfig is missing"},
+		{"users add ann --credential-from=", command.ExitUsage, "", "is empty"},
 		{"users add ann --cluster-role=view", 0, "resourceNames: [alice, ann]", "ClusterRole view to: user ann"},
 		{"users add ben --policy=read --credential-from=" + own, 0, "", `a token of the user "system:serviceaccount:team:robot"`},
 		{"users list", 0, "ann prod read impersonation ann - ben prod read own token system:serviceaccount:team:robot unknown", ""},
@@ -69,7 +70,7 @@ func TestAnOrdinaryUserIsToldToUseSudo(t *testing.T) {
 			os.Chmod(path, mode)
 		}
 		for _, name := range []string{"doctor", "check"} {
-			cmd := command(t, "kuberelay", name, "--config", file)
+			cmd := programCommand(t, "kuberelay", name, "--config", file)
 			cmd.Path = "/proc/self/exe" // the user cannot reach it by its path
 			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 61234, Gid: 61234}}
 			r := execute(t, cmd)

@@ -16,4 +16,4 @@ VERSION=${VERSION:-$(hack/version.sh)}
 REVISION=${REVISION:-$(git rev-parse --verify HEAD 2>/dev/null || echo unknown)}
 module=github.com/kuberelay/kuberelay
 CGO_ENABLED=0 go build -trimpath -buildvcs=false -pgo="${KUBERELAY_PGO:-cmd/kuberelay/release.pgo}" \
-	-ldflags "-s -w -X $module/cli.release=$VERSION -X $module/admin.vcsRevision=$REVISION" -o "$1" ./cmd/kuberelay
+	-ldflags "-s -w -X $module/cli/internal/command.release=$VERSION -X $module/admin.vcsRevision=$REVISION" -o "$1" ./cmd/kuberelay

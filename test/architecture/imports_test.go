@@ -116,7 +116,10 @@ func (b ban) hits(path string) bool {
 	return path == b.path || strings.HasSuffix(b.path, "/") && strings.HasPrefix(path, b.path)
 }
 
-// matches reports whether pkg is in list; "..." is everything.
+// matches reports whether pkg is in list. "..." is everything, and "cli/..." is cli with what is below it.
 func matches(list []string, pkg string) bool {
-	return slices.Contains(list, pkg) || slices.Contains(list, "...")
+	return slices.ContainsFunc(list, func(pattern string) bool {
+		parent, below := strings.CutSuffix(pattern, "...")
+		return pattern == pkg || below && strings.HasPrefix(pkg+"/", parent)
+	})
 }

@@ -12,9 +12,9 @@ type ban struct {
 var bans = []ban{
 	{path: "net/http", in: []string{"balancer"}, why: "it is testable with a string as an upstream because it knows no HTTP"},
 	{path: "net/http/httputil", in: []string{"..."}, why: "docs/adr/0002: the forward loop is our own"},
-	{path: "os/signal", in: []string{"..."}, except: []string{"cli", "internal/os/sigpipe"}, why: "what is below cli can be embedded in another program"},
+	{path: "os/signal", in: []string{"..."}, except: []string{"cli/...", "internal/os/sigpipe"}, why: "what is below cli can be embedded in another program"},
 	{
-		path: "github.com/kuberelay/kuberelay/internal/os/sigpipe", in: []string{"..."}, except: []string{"cli", "audit"},
+		path: "github.com/kuberelay/kuberelay/internal/os/sigpipe", in: []string{"..."}, except: []string{"cli/...", "audit"},
 		why: "only cli may catch a signal; audit just suspends that",
 	},
 	{path: "github.com/stretchr/testify/", in: []string{"..."}, tests: true, why: "tests use the standard library and go-cmp"},

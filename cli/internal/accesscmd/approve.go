@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"cmp"
@@ -12,11 +12,14 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
-func newRequests(s streams) *cobra.Command {
+// NewRequests returns the command kuberelay requests.
+func NewRequests(s command.Streams) *cobra.Command {
 	var a approver
 	cmd := &cobra.Command{
 		Use:   "requests",
@@ -30,7 +33,7 @@ end it for good, run "kuberelay deny".` + approverHelp,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.do(cmd, func(ctx context.Context, by decider) error {
 				grants, err := by.requests(ctx)
@@ -38,13 +41,13 @@ end it for good, run "kuberelay deny".` + approverHelp,
 					return err
 				}
 				var b strings.Builder
-				writeTable(&b, grantHeading, grantRows(grants, time.Now()))
+				command.WriteTable(&b, control.GrantHeading, control.GrantRows(grants, time.Now()))
 				if _, approver := by.(byListener); approver && b.Len() == 0 {
 					b.WriteString("\nThere is no request or grant of which you are an approver.\n")
 				} else if b.Len() == 0 {
 					b.WriteString("\nThere are no pending or active access requests.\n")
 				}
-				_, err = io.WriteString(s.out, b.String()[1:])
+				_, err = io.WriteString(s.Out, b.String()[1:])
 				return err
 			})
 		},
@@ -53,7 +56,8 @@ end it for good, run "kuberelay deny".` + approverHelp,
 	return cmd
 }
 
-func newApprove(s streams) *cobra.Command {
+// NewApprove returns the command kuberelay approve.
+func NewApprove(s command.Streams) *cobra.Command {
 	var a approver
 	cmd := &cobra.Command{
 		Use:   "approve REQUEST",
@@ -73,9 +77,9 @@ COMMAND 3fa9c1d2e0
 # Approve it from any machine, as the user of a kubeconfig context
 COMMAND 3fa9c1d2e0 --context=prod`,
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("REQUEST"),
+		Args:                  command.Exactly("REQUEST"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return a.suggest(cmd, func(st admin.Status) []string { return requestsOf(st, args, admin.GrantStatus.Waits) })
+			return a.Suggest(cmd, func(st admin.Status) []string { return requestsOf(st, args, admin.GrantStatus.Waits) })
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.do(cmd, func(ctx context.Context, by decider) error {
@@ -85,16 +89,16 @@ COMMAND 3fa9c1d2e0 --context=prod`,
 				}
 				what := fmt.Sprintf("%s on cluster %s", message.OneLine(g.Policy), message.OneLine(g.Cluster))
 				if g.Waits() {
-					_, err = fmt.Fprintf(s.out, "Approved; %s gets %s after %d more.\n",
+					_, err = fmt.Fprintf(s.Out, "Approved; %s gets %s after %d more.\n",
 						message.OneLine(g.Client), what, g.Approvals-len(g.ApprovedBy))
 				} else {
-					_, err = fmt.Fprintf(s.out, "%s has %s until %s.\n",
+					_, err = fmt.Fprintf(s.Out, "%s has %s until %s.\n",
 						message.OneLine(g.Client), what, g.Until.Local().Format(time.RFC3339))
 				}
 				if err != nil {
 					return err
 				}
-				return writeHosts(s, g.Hosts, describeApplied)
+				return control.WriteHosts(s, g.Hosts, control.DescribeApplied)
 			})
 		},
 	}
@@ -102,7 +106,8 @@ COMMAND 3fa9c1d2e0 --context=prod`,
 	return cmd
 }
 
-func newDeny(s streams) *cobra.Command {
+// NewDeny returns the command kuberelay deny.
+func NewDeny(s command.Streams) *cobra.Command {
 	var a approver
 	var reason string
 	cmd := &cobra.Command{
@@ -118,9 +123,9 @@ You can also end access that a configuration change has suspended, so that it
 does not return.` + approverHelp,
 		Example:               "COMMAND 3fa9c1d2e0 --reason='not during the freeze'",
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("REQUEST"),
+		Args:                  command.Exactly("REQUEST"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return a.suggest(cmd, func(st admin.Status) []string {
+			return a.Suggest(cmd, func(st admin.Status) []string {
 				return requestsOf(st, args, func(admin.GrantStatus) bool { return true })
 			})
 		},
@@ -130,17 +135,17 @@ does not return.` + approverHelp,
 				if err != nil {
 					return err
 				}
-				if _, err := fmt.Fprintln(s.out, describeDenied(g)); err != nil {
+				if _, err := fmt.Fprintln(s.Out, describeDenied(g)); err != nil {
 					return err
 				}
-				return writeHosts(s, g.Hosts, describeApplied)
+				return control.WriteHosts(s, g.Hosts, control.DescribeApplied)
 			})
 		},
 	}
 	a.addFlags(cmd, func(fs *pflag.FlagSet) {
 		fs.StringVar(&reason, "reason", "", "Reason to show to the requester and write to the log.")
 	})
-	complete(cmd, "reason")
+	command.Complete(cmd, "reason")
 	return cmd
 }
 
@@ -159,7 +164,7 @@ func describeDenied(g admin.GrantStatus) string {
 
 // requestsOf returns completions for the access requests that satisfy can.
 func requestsOf(s admin.Status, args []string, can func(admin.GrantStatus) bool) (ids []string) {
-	for _, g := range allGrants(s) {
+	for _, g := range control.AllGrants(s) {
 		if len(args) == 0 && can(g) {
 			policy := cmp.Or(g.Policy, "a grant that is no longer configured")
 			ids = append(ids, g.Request+"\t"+message.OneLine(g.Client)+", "+message.OneLine(policy))

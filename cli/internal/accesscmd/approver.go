@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"context"
@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
@@ -30,54 +33,52 @@ type decider interface {
 
 // approver chooses how to reach kuberelay: through the control socket or through a listener.
 type approver struct {
-	control
-	conn connection
+	control.Flags
+	conn connection.Flags
 }
 
 func (a *approver) addFlags(cmd *cobra.Command, own func(*pflag.FlagSet)) {
-	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
+	command.AddGroup(cmd, "Options", func(fs *pflag.FlagSet) {
 		own(fs)
-		a.control.addFlags(fs)
+		a.Flags.AddFlags(fs)
 	})
-	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { a.conn.addFlags(fs, cmd.Flags()) })
-	hideFlags(cmd, impersonationFlags...)
-	completeKubeconfigNames(cmd, &a.conn)
+	command.AddGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { a.conn.AddFlags(fs, cmd.Flags()) })
+	command.HideFlags(cmd, connection.ImpersonationFlags...)
+	connection.CompleteKubeconfigNames(cmd, &a.conn)
 }
 
 // do calls ask with the decider that the flags select.
 func (a *approver) do(cmd *cobra.Command, ask func(context.Context, decider) error) error {
 	flags := cmd.Flags()
 	socket := flags.Changed("config") || flags.Changed("control-socket")
-	listener := slices.ContainsFunc(connectionFlags, func(f struct{ name, usage string }) bool {
-		return flags.Changed(f.name)
-	})
+	listener := connection.Given(flags)
 	switch {
 	case socket && listener:
-		return newUsageError(cmd, errors.New("--config and --control-socket cannot be combined with connection options"))
+		return command.NewUsageError(cmd, errors.New("--config and --control-socket cannot be combined with connection options"))
 	case listener:
 		f, err := a.listener()
 		if err != nil {
 			return err
 		}
 		return ask(cmd.Context(), f)
-	case !socket && !canConnect(cmd.Context(), a.socket) && slices.ContainsFunc(a.conn.files(), exists):
+	case !socket && !canConnect(cmd.Context(), a.Socket) && slices.ContainsFunc(a.conn.Files(), command.Exists):
 		if f, err := a.listener(); err == nil {
-			if err := ask(cmd.Context(), f); err == nil || errors.As(err, new(refusedByListener)) {
+			if err := ask(cmd.Context(), f); err == nil || errors.As(err, new(connection.RefusedError)) {
 				return err
 			}
 		} // otherwise the context does not lead to kuberelay, and the socket's error is more useful
 	}
-	return a.control.do(cmd, func(ctx context.Context, client *admin.Client) error { return ask(ctx, bySocket{client}) })
+	return a.Flags.Do(cmd, func(ctx context.Context, client *admin.Client) error { return ask(ctx, bySocket{client}) })
 }
 
 // canConnect reports whether this user can connect to a socket.
 func canConnect(ctx context.Context, socket string) bool {
-	conn, err := (&net.Dialer{Timeout: completionTimeout}).DialContext(ctx, "unix", socket)
+	conn, err := (&net.Dialer{Timeout: control.CompletionTimeout}).DialContext(ctx, "unix", socket)
 	return err == nil && conn.Close() == nil
 }
 
 func (a *approver) listener() (byListener, error) {
-	f, err := a.conn.endpointClient(accesscontrol.ApprovalsPath)
+	f, err := a.conn.EndpointClient(accesscontrol.ApprovalsPath)
 	return byListener{f}, err
 }
 
@@ -85,7 +86,7 @@ type bySocket struct{ client *admin.Client }
 
 func (s bySocket) requests(ctx context.Context) ([]admin.GrantStatus, error) {
 	status, err := s.client.Status(ctx)
-	return allGrants(status), err
+	return control.AllGrants(status), err
 }
 
 func (s bySocket) decide(ctx context.Context, a accesscontrol.Approval) (admin.GrantStatus, error) {
@@ -95,11 +96,11 @@ func (s bySocket) decide(ctx context.Context, a accesscontrol.Approval) (admin.G
 	return s.client.Approve(ctx, a.Request, s.client.Login)
 }
 
-type byListener struct{ client *endpointClient }
+type byListener struct{ client *connection.EndpointClient }
 
 func (l byListener) requests(ctx context.Context) (all []admin.GrantStatus, err error) {
 	var list accesscontrol.RequestList
-	err = l.client.do(ctx, http.MethodGet, nil, &list)
+	err = l.client.Do(ctx, http.MethodGet, nil, &list)
 	for _, r := range slices.Concat(list.Requests, list.Suspended) {
 		all = append(all, admin.GrantStatus(r))
 	}
@@ -108,6 +109,6 @@ func (l byListener) requests(ctx context.Context) (all []admin.GrantStatus, err 
 
 func (l byListener) decide(ctx context.Context, a accesscontrol.Approval) (admin.GrantStatus, error) {
 	var state accesscontrol.RequestState
-	err := l.client.do(ctx, http.MethodPost, a, &state)
+	err := l.client.Do(ctx, http.MethodPost, a, &state)
 	return admin.GrantStatus(state), err
 }

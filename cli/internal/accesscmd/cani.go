@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
@@ -42,7 +44,8 @@ type canIFlags struct {
 	uid                                   uint32
 }
 
-func newCanI(s streams) *cobra.Command {
+// NewCanI returns the command kuberelay can-i.
+func NewCanI(s command.Streams) *cobra.Command {
 	f := &canIFlags{}
 	cmd := &cobra.Command{
 		Use:   "can-i (CLIENT | --as=NAME) VERB RESOURCE[/NAME] [options]",
@@ -61,20 +64,20 @@ COMMAND --as=ann@example.org --as-group=dev --as-group=ops delete pods`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := f.checkArguments(cmd.Flags(), args); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := f.run(cmd, s, args)
-			if err != nil && !errors.Is(err, errNo) {
-				return newUsageError(cmd, err) // exit code 2, because 1 means "no"
+			if err != nil && !errors.Is(err, command.ErrNo) {
+				return command.NewUsageError(cmd, err) // exit code 2, because 1 means "no"
 			}
 			return err
 		},
 	}
-	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
-		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
+	command.AddGroup(cmd, "Options", func(fs *pflag.FlagSet) {
+		fs.StringVar(&f.file, "config", configfile.Default, "Path to the configuration file.")
 		fs.StringVar(&f.cluster, "cluster", "", "Name of the cluster. Can be omitted if there is only one, or if CLIENT has a grant for only one.")
 		fs.StringVarP(&f.namespace, "namespace", "n", "", "Namespace of the request. Default: all namespaces.")
 		fs.StringVar(&f.subresource, "subresource", "", "Subresource, such as exec or log.")
@@ -85,17 +88,13 @@ COMMAND --as=ann@example.org --as-group=dev --as-group=ops delete pods`,
 		fs.Uint32Var(&f.uid, "as-uid", 0, "The person's Unix user ID, for clients that match by uid. Ignored unless given.")
 	})
 	for _, name := range []string{"namespace", "as", "as-group", "as-uid"} {
-		complete(cmd, name)
+		command.Complete(cmd, name)
 	}
-	complete(cmd, "subresource", "exec", "attach", "portforward", "log", "status", "scale")
+	command.Complete(cmd, "subresource", "exec", "attach", "portforward", "log", "status", "scale")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
-	completeFromConfiguration(cmd, &f.file, "cluster", setup.ClusterNames)
+	configfile.Complete(cmd, &f.file, "cluster", setup.ClusterNames)
 	return cmd
 }
-
-// errNo makes a command exit with code 1 and no error message, because it has already printed its
-// negative result.
-var errNo = errors.New("no")
 
 func (f *canIFlags) checkArguments(flags *pflag.FlagSet, args []string) error {
 	forPerson := slices.ContainsFunc([]string{"as", "as-group", "as-uid"}, flags.Changed)
@@ -110,7 +109,7 @@ func (f *canIFlags) checkArguments(flags *pflag.FlagSet, args []string) error {
 	return nil
 }
 
-func (f *canIFlags) run(cmd *cobra.Command, s streams, args []string) error {
+func (f *canIFlags) run(cmd *cobra.Command, s command.Streams, args []string) error {
 	verb := args[len(args)-2]
 	resource := args[len(args)-1]
 	question := policy.Question{Verb: verb, Resource: resource, Subresource: f.subresource, Namespace: f.namespace}
@@ -121,7 +120,7 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, args []string) error {
 	if err != nil {
 		return err
 	}
-	cfg, err := readPermissions(f.file)
+	cfg, err := configfile.ReadPermissions(f.file)
 	if err != nil {
 		return err
 	}
@@ -136,7 +135,7 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, args []string) error {
 }
 
 // askForClient answers for CLIENT or CLIENT/PERSON.
-func (f *canIFlags) askForClient(s streams, q *canIQuestion, argument string) error {
+func (f *canIFlags) askForClient(s command.Streams, q *canIQuestion, argument string) error {
 	name, person, hasPerson := revocable.Name(argument).Split()
 	c := clientNamed(q.cfg, name)
 	switch {

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 )
 
@@ -29,16 +30,16 @@ func denied(format string, args ...any) canIAnswer {
 	return canIAnswer{text: "no - " + fmt.Sprintf(format, args...) + "\n"}
 }
 
-func (a canIAnswer) print(s streams) error {
-	_, err := fmt.Fprint(s.out, a.text)
-	fmt.Fprint(s.err, a.hints)
+func (a canIAnswer) print(s command.Streams) error {
+	_, err := fmt.Fprint(s.Out, a.text)
+	fmt.Fprint(s.Err, a.hints)
 	return err
 }
 
 // result returns the error that gives the command its exit code.
 func (a canIAnswer) result() error {
 	if !a.allowed {
-		return errNo
+		return command.ErrNo
 	}
 	return nil
 }

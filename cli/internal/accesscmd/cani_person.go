@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -24,7 +25,7 @@ type personAnswer struct {
 
 // askForPerson answers for the client that the daemon would choose. If the person can authenticate in several
 // ways, it prints each answer, and gives a verdict only if they agree.
-func (f *canIFlags) askForPerson(ctx context.Context, s streams, q *canIQuestion) error {
+func (f *canIFlags) askForPerson(ctx context.Context, s command.Streams, q *canIQuestion) error {
 	cluster, err := f.clusterOfPerson(q.cfg)
 	if err != nil {
 		return err
@@ -56,7 +57,7 @@ func (f *canIFlags) askForPerson(ctx context.Context, s streams, q *canIQuestion
 		}
 	}
 	if len(simulation.Undecided) > 0 {
-		fmt.Fprintf(s.err, "This assumes that %s is none of the clients that match a uid or another claim (%s). "+
+		fmt.Fprintf(s.Err, "This assumes that %s is none of the clients that match a uid or another claim (%s). "+
 			"Otherwise add --as-uid, or ask for that client.\n", f.person.Name, message.List(simulation.Undecided))
 	}
 	if slices.ContainsFunc(answers, func(a personAnswer) bool { return a.allowed != answers[0].allowed }) {
@@ -131,7 +132,7 @@ func mergeAnswer(all []personAnswer, a personAnswer) []personAnswer {
 	return all
 }
 
-func (a personAnswer) print(s streams) error {
+func (a personAnswer) print(s command.Streams) error {
 	credentials := strings.Join(a.credentials, ", or ")
 	switch {
 	case a.client != "":

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"context"
@@ -13,13 +13,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-func newRevoke(s streams) *cobra.Command {
-	var c control
+// NewRevoke returns the command kuberelay revoke.
+func NewRevoke(s command.Streams) *cobra.Command {
+	var c control.Flags
 	var period time.Duration
 	var reason string
 	var lift bool
@@ -92,23 +95,23 @@ COMMAND alice --for=24h
 COMMAND alice --lift`,
 		DisableFlagsInUseLine: true,
 		Args: func(cmd *cobra.Command, args []string) error {
-			return exactly("CLIENT")(cmd, args[:min(len(args), 1)])
+			return command.Exactly("CLIENT")(cmd, args[:min(len(args), 1)])
 		},
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return c.suggest(cmd, func(st admin.Status) []string { return revocableNames(st, args, lift) })
+			return c.Suggest(cmd, func(st admin.Status) []string { return revocableNames(st, args, lift) })
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch flags := cmd.Flags(); {
 			case lift && (flags.Changed("for") || flags.Changed("reason")):
-				return newUsageError(cmd, errors.New("--lift cannot be combined with --for or --reason"))
+				return command.NewUsageError(cmd, errors.New("--lift cannot be combined with --for or --reason"))
 			case flags.Changed("for") && period <= 0:
-				return newUsageError(cmd, fmt.Errorf("--for %v: must be more than zero", period))
+				return command.NewUsageError(cmd, fmt.Errorf("--for %v: must be more than zero", period))
 			}
 			names, err := namesOrToken(args, cmd.InOrStdin())
 			if err != nil {
 				return err
 			}
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+			return c.Do(cmd, func(ctx context.Context, client *admin.Client) error {
 				if err := checkNames(ctx, client, names, lift); err != nil {
 					return err
 				}
@@ -122,9 +125,9 @@ COMMAND alice --lift`,
 	cmd.Flags().DurationVar(&period, "for", 0, "Duration of the revocation, such as 24h. 0 means until it is lifted.")
 	cmd.Flags().StringVar(&reason, "reason", "", "Reason to record in the log and the state file.")
 	cmd.Flags().BoolVar(&lift, "lift", false, "If true, lift the revocation.")
-	complete(cmd, "for")
-	complete(cmd, "reason")
-	c.addFlags(cmd.Flags())
+	command.Complete(cmd, "for")
+	command.Complete(cmd, "reason")
+	c.AddFlags(cmd.Flags())
 	return cmd
 }
 
@@ -176,20 +179,20 @@ func checkNames(ctx context.Context, client *admin.Client, names []string, lift 
 	if refused.Code == http.StatusNotFound {
 		err = errors.New("the running kuberelay is v0.15.0 or earlier, and cannot check several names: restart it, or give one at a time")
 	}
-	return errors.Join(plainError(err), errors.New("nothing was changed"))
+	return errors.Join(control.PlainError(err), errors.New("nothing was changed"))
 }
 
 // eachName calls do for each name. It goes on after an error, so that as few callers as possible are still served.
 func eachName(names []string, do func(name string) error) error {
 	var failures []error
 	for _, name := range names {
-		failures = append(failures, plainError(do(name)))
+		failures = append(failures, control.PlainError(do(name)))
 	}
 	return errors.Join(failures...)
 }
 
 // revokeNames revokes the names, and then reports what is left, which later names may have reduced.
-func revokeNames(cmd *cobra.Command, c *control, s streams, client *admin.Client, names []string, period time.Duration, reason string) error {
+func revokeNames(cmd *cobra.Command, c *control.Flags, s command.Streams, client *admin.Client, names []string, period time.Duration, reason string) error {
 	var all []admin.Revoked
 	failures := []error{eachName(names, func(name string) error {
 		done, err := client.Revoke(cmd.Context(), name, period, reason)
@@ -197,25 +200,25 @@ func revokeNames(cmd *cobra.Command, c *control, s streams, client *admin.Client
 			return err
 		}
 		all = append(all, done)
-		return writeRevocation(s, name, done)
+		return control.WriteRevocation(s, name, done)
 	})}
 	if len(all) > 1 {
 		status, _ := client.Status(cmd.Context()) // without it, the output names too much
 		for i := range all {
-			omitRevoked(&all[i], status.Clients)
+			control.OmitRevoked(&all[i], status.Clients)
 		}
 	}
 	for _, done := range all {
-		fmt.Fprint(s.out, describeNamesakes(done, c.flags(cmd)))
-		failures = append(failures, leftToDo(done, c.flags(cmd)), ignoredCutoffError(done))
+		fmt.Fprint(s.Out, control.DescribeNamesakes(done, c.Args(cmd)))
+		failures = append(failures, control.LeftToDo(done, c.Args(cmd)), control.IgnoredCutoffError(done))
 	}
 	if len(all) > 0 {
-		failures = append(failures, unsavedError(all[0]))
+		failures = append(failures, control.UnsavedError(all[0]))
 	}
 	return errors.Join(failures...)
 }
 
-func liftRevocation(cmd *cobra.Command, c *control, s streams, client *admin.Client, name string) error {
+func liftRevocation(cmd *cobra.Command, c *control.Flags, s command.Streams, client *admin.Client, name string) error {
 	done, err := client.Lift(cmd.Context(), name)
 	if err != nil {
 		return err
@@ -227,13 +230,13 @@ func liftRevocation(cmd *cobra.Command, c *control, s streams, client *admin.Cli
 	if done.Unchanged {
 		text = "%s was not revoked; nothing changed. A token, certificate or uid is lifted by its own name: see kuberelay status.%s\n"
 	}
-	if _, err := fmt.Fprintf(s.out, text, displayName(done.Client), otherNamesNote(done.Also)); err != nil {
+	if _, err := fmt.Fprintf(s.Out, text, control.DisplayName(done.Client), control.OtherNamesNote(done.Also)); err != nil {
 		return err
 	}
-	err = writeHosts(s, done.Hosts, describeApplied)
-	fmt.Fprint(s.out, describeRemaining(done, c.flags(cmd)))
+	err = control.WriteHosts(s, done.Hosts, control.DescribeApplied)
+	fmt.Fprint(s.Out, control.DescribeRemaining(done, c.Args(cmd)))
 	if _, isCutoff := revocable.CutoffOf(revocable.Name(done.Client)); isCutoff && !done.Unchanged {
-		fmt.Fprintln(s.err, "warning: that was a cutoff, so the user's earlier certificates that are not on record work again too. "+
+		fmt.Fprintln(s.Err, "warning: that was a cutoff, so the user's earlier certificates that are not on record work again too. "+
 			"If one may be stolen, revoke the cutoff again, and give the user a new kubeconfig instead.")
 	}
 	if err != nil || done.Unchanged {

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"context"
@@ -12,12 +12,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/access/execsession"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-func newSessions(s streams) *cobra.Command {
+// NewSessions returns the command kuberelay sessions.
+func NewSessions(s command.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sessions COMMAND",
 		Short: "Manage exec sessions and their recordings",
@@ -33,17 +36,17 @@ COMMAND play 3fa9c1d2
 
 # Find the sessions that contain some text
 COMMAND search 'DROP TABLE'`,
-		Args: knownCommand,
+		Args: command.KnownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands", newSessionsList(s), newSessionsSearch(s),
+	command.AddCommands(cmd, "Commands", newSessionsList(s), newSessionsSearch(s),
 		newSessionsPlay(s), newSessionsExport(s), newSessionsVerify(s), newSessionsEnd(s))
 	return cmd
 }
 
 // archive finds exec sessions, either through a running process or in directories of recordings.
 type archive struct {
-	control
+	control.Flags
 	directories []string
 }
 
@@ -52,7 +55,7 @@ func (a *archive) addFlags(cmd *cobra.Command) {
 		"Read this copy of recording.directory instead of querying the running process. Repeat the "+
 			"flag for several hosts. This access is not audited.")
 	_ = cmd.MarkFlagDirname("directory")
-	a.control.addFlags(cmd.Flags())
+	a.Flags.AddFlags(cmd.Flags())
 }
 
 // ask sends a request, and passes the response to read.
@@ -66,15 +69,15 @@ func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRe
 	a.directories = slices.DeleteFunc(a.directories, func(path string) bool { return path == "" })
 	switch {
 	case len(a.directories) == 0:
-		err = a.do(cmd, func(_ context.Context, client *admin.Client) (err error) {
+		err = a.Do(cmd, func(_ context.Context, client *admin.Client) (err error) {
 			body, err = client.Sessions(ctx, r)
 			return err
 		})
 		if errors.Is(err, admin.ErrNotRunning) && r.Action != "end" {
 			err = fmt.Errorf("%w; --directory reads recordings without a process", err)
 		}
-	case a.config != "" || cmd.Flags().Changed("control-socket"):
-		return newUsageError(cmd, errors.New("--directory cannot be combined with --config or --control-socket"))
+	case a.Config != "" || cmd.Flags().Changed("control-socket"):
+		return command.NewUsageError(cmd, errors.New("--directory cannot be combined with --config or --control-socket"))
 	default:
 		var answer admin.SessionAnswer
 		answer, err = execsession.In(a.directories...).Answer(ctx, r)
@@ -113,7 +116,7 @@ func (a *archive) suggestRecordings(
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), control.CompletionTimeout)
 	defer cancel()
 	var list execsession.List
 	if !isFile(typed) {
@@ -129,26 +132,13 @@ func (a *archive) suggestRecordings(
 }
 
 func suggestion(id, client, person, namespace, pod string) string {
-	return message.OneLine(id) + "\t" + message.OneLine(callerName(client, person)+" in "+namespace+"/"+pod)
+	return message.OneLine(id) + "\t" + message.OneLine(control.CallerName(client, person)+" in "+namespace+"/"+pod)
 }
 
 // isFile reports whether an argument is a path rather than a session ID.
 func isFile(argument string) bool { return strings.ContainsAny(argument, `./\`) }
 
-// leftoverProcessesNote is printed after ending an exec session. A node does not signal the processes of a
-// session whose client has disconnected, and kuberelay sends no input of its own.
-const leftoverProcessesNote = "Processes that were started there may go on, unrecorded. Stop them in the container, or delete the pod."
-
-// describeContainer names the container of an exec session. A client may leave out the name if the pod has only one.
-func describeContainer(cluster, namespace, pod, container string) string {
-	where := "the only container"
-	if container != "" {
-		where = "container " + container
-	}
-	return message.OneLine(fmt.Sprintf("%s of pod %s/%s in cluster %s", where, namespace, pod, cluster))
-}
-
-func newSessionsEnd(s streams) *cobra.Command {
+func newSessionsEnd(s command.Streams) *cobra.Command {
 	var a archive
 	var reason string
 	cmd := &cobra.Command{
@@ -164,9 +154,9 @@ If the session is recorded, the user sees your reason. The user can start a new
 session unless you also run "kuberelay revoke".`,
 		Example:               "COMMAND 3fa9c1d2 --reason='not during the freeze'",
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("ID"),
+		Args:                  command.Exactly("ID"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return a.suggest(cmd, func(st admin.Status) (ids []string) {
+			return a.Suggest(cmd, func(st admin.Status) (ids []string) {
 				for _, sh := range st.Shells {
 					if len(args) == 0 {
 						ids = append(ids, suggestion(sh.ID, sh.Client, sh.Person, sh.Namespace, sh.Pod))
@@ -177,21 +167,21 @@ session unless you also run "kuberelay revoke".`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(reason) == "" {
-				return newUsageError(cmd, errors.New("--reason is missing"))
+				return command.NewUsageError(cmd, errors.New("--reason is missing"))
 			}
 			var ended recording.Session
 			request := admin.SessionRequest{Action: "end", ID: args[0], Reason: reason}
 			if err := a.fetch(cmd.Context(), cmd, request, &ended); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(s.out, "Disconnected %s from %s.\n%s\n",
-				message.OneLine(callerName(ended.Client, ended.Person)),
-				describeContainer(ended.Cluster, ended.Namespace, ended.Pod, ended.Container), leftoverProcessesNote)
+			_, err := fmt.Fprintf(s.Out, "Disconnected %s from %s.\n%s\n",
+				message.OneLine(control.CallerName(ended.Client, ended.Person)),
+				control.DescribeContainer(ended.Cluster, ended.Namespace, ended.Pod, ended.Container), control.LeftoverProcessesNote)
 			return err
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "Reason to show to the user and write to the audit log. Required.")
-	complete(cmd, "reason")
-	a.control.addFlags(cmd.Flags())
+	command.Complete(cmd, "reason")
+	a.Flags.AddFlags(cmd.Flags())
 	return cmd
 }

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"cmp"
@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/access/execsession"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/recording"
@@ -27,7 +29,7 @@ const (
 	commandWidth = 60
 )
 
-func newSessionsList(s streams) *cobra.Command {
+func newSessionsList(s command.Streams) *cobra.Command {
 	var a archive
 	filter := sessionFilter{Action: "list"}
 	cmd := &cobra.Command{
@@ -64,17 +66,17 @@ COMMAND --running
 COMMAND --person=corp:ann --since=7d`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := filter.check(); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			r := filter.SessionRequest
 			var list execsession.List
 			if err := a.fetch(cmd.Context(), cmd, r, &list); err != nil {
 				return err
 			}
-			defer writeListHints(s.err, r, list)
+			defer writeListHints(s.Err, r, list)
 			return writeSessions(s, list, filter.output == "json", len(a.directories) > 1)
 		},
 	}
@@ -102,9 +104,9 @@ func (r *sessionFilter) addFlags(cmd *cobra.Command, limit int) {
 	fs.BoolVar(&r.Running, "running", false, "If true, only include running sessions.")
 	fs.IntVar(&r.Limit, "limit", limit, "Number of most recent sessions to include. 0 means all.")
 	fs.StringVarP(&r.output, "output", "o", "table", "Output format. One of (table|json).")
-	complete(cmd, "output", "table", "json")
+	command.Complete(cmd, "output", "table", "json")
 	for _, name := range []string{"client", "person", "cluster", "namespace", "pod", "since", "until", "limit"} {
-		complete(cmd, name)
+		command.Complete(cmd, name)
 	}
 }
 
@@ -150,22 +152,22 @@ func writeListHints(w io.Writer, r admin.SessionRequest, list execsession.List) 
 	}
 }
 
-func writeSessions(s streams, list execsession.List, asJSON, withHosts bool) error {
+func writeSessions(s command.Streams, list execsession.List, asJSON, withHosts bool) error {
 	if asJSON {
-		return writeJSON(s.out, list)
+		return command.WriteJSON(s.Out, list)
 	}
 	if len(list.Sessions) == 0 {
-		_, err := fmt.Fprintln(s.err, "No session matches.")
+		_, err := fmt.Fprintln(s.Err, "No session matches.")
 		return err
 	}
 	var rows [][]any
 	now := time.Now()
 	for _, h := range list.Sessions {
 		row := []any{
-			shortID(h.ID), h.Started.Local().Format(time.RFC3339),
+			control.ShortID(h.ID), h.Started.Local().Format(time.RFC3339),
 			duration.HumanDuration(max(cmp.Or(h.Ended, now).Sub(h.Started), 0)),
-			callerName(h.Client, h.Person), h.Cluster, h.Namespace + "/" + h.Pod,
-			stateOf(h), recordingOf(h), cut(commandOf(h), commandWidth),
+			control.CallerName(h.Client, h.Person), h.Cluster, h.Namespace + "/" + h.Pod,
+			stateOf(h), recordingOf(h), command.Cut(commandOf(h), commandWidth),
 		}
 		if withHosts {
 			row = slices.Insert(row, 4, any(h.Host))
@@ -177,8 +179,8 @@ func writeSessions(s streams, list execsession.List, asJSON, withHosts bool) err
 		heading = strings.Replace(heading, "CLUSTER", "HOST\tCLUSTER", 1)
 	}
 	var b strings.Builder
-	writeTable(&b, heading, rows)
-	_, err := io.WriteString(s.out, b.String()[1:])
+	command.WriteTable(&b, heading, rows)
+	_, err := io.WriteString(s.Out, b.String()[1:])
 	return err
 }
 
@@ -221,7 +223,7 @@ func recordingOf(s recording.Session) string {
 	}
 	var parts []string
 	if s.Bytes > 0 {
-		parts = append(parts, byteSize(s.Bytes))
+		parts = append(parts, command.ByteSize(s.Bytes))
 	}
 	if s.Encrypted {
 		parts = append(parts, "encrypted")

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/access/execsession"
 	"github.com/kuberelay/kuberelay/internal/recording/playback"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -40,7 +41,7 @@ func (r *castReader) addFlags(cmd *cobra.Command) {
 		"Path to an age identity file (from age-keygen) for decrypting recordings. Can be repeated.")
 	r.archive.addFlags(cmd)
 	if cmd.Args == nil {
-		cmd.Args = exactly("ID or FILE")
+		cmd.Args = command.Exactly("ID or FILE")
 		cmd.ValidArgsFunction = r.suggestRecordings
 	}
 }
@@ -58,7 +59,7 @@ func (r *castReader) source(name string) (playback.Source, error) {
 // because a recording can imitate any text of the output.
 func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument string, use func(*playback.Cast) error) error {
 	if argument == "" {
-		return newUsageError(cmd, errors.New("ID or FILE is empty"))
+		return command.NewUsageError(cmd, errors.New("ID or FILE is empty"))
 	}
 	source, err := r.source(argument)
 	if err != nil {
@@ -94,7 +95,7 @@ func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument stri
 
 var playSignalGuard = guard.At("play signal")
 
-func newSessionsPlay(s streams) *cobra.Command {
+func newSessionsPlay(s command.Streams) *cobra.Command {
 	var r castReader
 	var player playback.Player
 	cmd := &cobra.Command{
@@ -113,37 +114,37 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if valid := player.Speed > 0 && player.IdleLimit >= 0 && player.From >= 0; !valid { // this form also rejects NaN
-				return newUsageError(cmd, errors.New("--speed must be more than zero, and --idle-limit and --from at least zero"))
+				return command.NewUsageError(cmd, errors.New("--speed must be more than zero, and --idle-limit and --from at least zero"))
 			}
-			if screen := terminalScreen(s.out); screen != nil {
-				player.Width, player.Height = screen.size()
-				player.Early = s.err
+			if screen := command.TerminalScreen(s.Out); screen != nil {
+				player.Width, player.Height = screen.Size()
+				player.Early = s.Err
 			}
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
 			return r.read(ctx, cmd, args[0], func(cast *playback.Cast) error {
-				playing, stop := untilSignal(ctx)
+				playing, stop := command.UntilSignal(ctx)
 				defer stop()
 				// A second signal ends the process, also while it waits for a pipe.
 				playSignalGuard.OnDone(playing, func() { cancel(); stop() })
-				return player.Play(playing, s.out, cast)
+				return player.Play(playing, s.Out, cast)
 			})
 		},
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().DurationVar(&player.From, "from", 0,
 		`Start at this offset, as printed by "kuberelay sessions search". Earlier output appears immediately.`)
-	complete(cmd, "from")
+	command.Complete(cmd, "from")
 	cmd.Flags().Float64Var(&player.Speed, "speed", 1, "Playback speed multiplier.")
 	cmd.Flags().DurationVar(&player.IdleLimit, "idle-limit", 2*time.Second,
 		"Maximum length of a pause during playback. 0 means no limit.")
-	complete(cmd, "speed")
-	complete(cmd, "idle-limit")
+	command.Complete(cmd, "speed")
+	command.Complete(cmd, "idle-limit")
 	r.addFlags(cmd)
 	return cmd
 }
 
-func newSessionsExport(s streams) *cobra.Command {
+func newSessionsExport(s command.Streams) *cobra.Command {
 	var r castReader
 	var format, stream string
 	var timestamps bool
@@ -178,19 +179,19 @@ COMMAND 3fa9c1d2 --format=binary | tar -t`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case formats[format] == nil:
-				return newUsageError(cmd, fmt.Errorf("--format %q: want asciicast, text or binary", format))
+				return command.NewUsageError(cmd, fmt.Errorf("--format %q: want asciicast, text or binary", format))
 			case stream != "" && format != "binary":
-				return newUsageError(cmd, errors.New("--stream works only with --format=binary"))
+				return command.NewUsageError(cmd, errors.New("--stream works only with --format=binary"))
 			case timestamps && format != "text":
-				return newUsageError(cmd, errors.New("--timestamps works only with --format=text"))
+				return command.NewUsageError(cmd, errors.New("--timestamps works only with --format=text"))
 			case timestamps:
 				formats[format] = playback.ExportTimedText
 			case stream != "" && !slices.Contains(streamNames, stream):
-				return newUsageError(cmd, fmt.Errorf("--stream %q: want stdin, stdout or stderr", stream))
-			case format == "binary" && terminalScreen(s.out) != nil:
+				return command.NewUsageError(cmd, fmt.Errorf("--stream %q: want stdin, stdout or stderr", stream))
+			case format == "binary" && command.TerminalScreen(s.Out) != nil:
 				return errors.New("binary data is not written to a terminal: redirect the output to a file or a program")
 			}
-			return r.read(cmd.Context(), cmd, args[0], func(cast *playback.Cast) error { return formats[format](s.out, cast) })
+			return r.read(cmd.Context(), cmd, args[0], func(cast *playback.Cast) error { return formats[format](s.Out, cast) })
 		},
 	}
 	cmd.Flags().SortFlags = false
@@ -198,8 +199,8 @@ COMMAND 3fa9c1d2 --format=binary | tar -t`,
 	cmd.Flags().BoolVar(&timestamps, "timestamps", false, "If true, with --format=text, begin each line with its time.")
 	cmd.Flags().StringVar(&stream, "stream", "",
 		"Stream to export with --format=binary. One of (stdin|stdout|stderr). Default: the first binary stream.")
-	complete(cmd, "format", keys(formats)...)
-	complete(cmd, "stream", streamNames...)
+	command.Complete(cmd, "format", command.Keys(formats)...)
+	command.Complete(cmd, "stream", streamNames...)
 	r.addFlags(cmd)
 	return cmd
 }

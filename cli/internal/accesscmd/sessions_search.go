@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"cmp"
@@ -11,13 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/recording/playback"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
-func newSessionsSearch(s streams) *cobra.Command {
+func newSessionsSearch(s command.Streams) *cobra.Command {
 	var r castReader
 	var ignoreCase bool
 	filter := sessionFilter{Action: "search"}
@@ -42,18 +44,18 @@ COMMAND 'drop table' --ignore-case --since=7d
 COMMAND passwd --directory=host-a --directory=host-b`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  exactly("TEXT"),
+		Args:                  command.Exactly("TEXT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			search, err := playback.NewSearch(args[0], ignoreCase)
 			if err = cmp.Or(err, filter.check()); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			source, err := r.source("")
 			if err != nil {
 				return err
 			}
 			search.Identities = source.Identities
-			out := searchOutput{streams: s, asJSON: filter.output == "json", screen: terminalScreen(s.err)}
+			out := searchOutput{Streams: s, asJSON: filter.output == "json", screen: command.TerminalScreen(s.Err)}
 			search.Found = out.match
 			search.Problem = out.problem
 			search.Progress = out.progress
@@ -72,9 +74,9 @@ COMMAND passwd --directory=host-a --directory=host-b`,
 				summary += fmt.Sprintf(", but the search is incomplete: see the %s above",
 					message.Count(totals.Problems, "warning"))
 			}
-			fmt.Fprintln(s.err, summary+".")
+			fmt.Fprintln(s.Err, summary+".")
 			if totals.Matches == 0 {
-				return errNo
+				return command.ErrNo
 			}
 			return nil
 		},
@@ -91,11 +93,11 @@ const progressInterval = 200 * time.Millisecond
 
 // searchOutput prints the results of a search as they come.
 type searchOutput struct {
-	streams
+	command.Streams
 	asJSON  bool
-	widths  []int   // of the table's columns so far; nil before the first row
-	screen  *screen // standard error, if that is a terminal
-	shown   bool    // the progress is on the screen
+	widths  []int           // of the table's columns so far; nil before the first row
+	screen  *command.Screen // standard error, if that is a terminal
+	shown   bool            // the progress is on the screen
 	shownAt time.Time
 }
 
@@ -112,12 +114,12 @@ func (o *searchOutput) match(m playback.Match) error {
 			Line    string             `json:"line"`
 			Session *recording.Session `json:"session"`
 		}{at, offset.String(), m.In, m.Line, h})
-		_, err := o.out.Write(append(terminal.EscapeJSON(nil, document), '\n'))
+		_, err := o.Out.Write(append(terminal.EscapeJSON(nil, document), '\n'))
 		return err
 	}
 	cells := []string{
-		shortID(h.ID), offset.String(), at.Local().Format(time.RFC3339),
-		callerName(h.Client, h.Person), h.Host, h.Cluster, h.Namespace + "/" + h.Pod, m.In,
+		control.ShortID(h.ID), offset.String(), at.Local().Format(time.RFC3339),
+		control.CallerName(h.Client, h.Person), h.Host, h.Cluster, h.Namespace + "/" + h.Pod, m.In,
 	}
 	for i := range cells {
 		cells[i] = cmp.Or(message.OneLine(cells[i]), "-")
@@ -128,7 +130,7 @@ func (o *searchOutput) match(m playback.Match) error {
 		o.row(cells)
 		text = o.row([]string{"ID", "OFFSET", "TIME", "CLIENT", "HOST", "CLUSTER", "POD", "IN"}) + "LINE\n"
 	}
-	_, err := io.WriteString(o.out, text+o.row(cells)+m.Line+"\n")
+	_, err := io.WriteString(o.Out, text+o.row(cells)+m.Line+"\n")
 	return err
 }
 
@@ -144,24 +146,24 @@ func (o *searchOutput) row(cells []string) string {
 
 func (o *searchOutput) problem(name, why string) {
 	o.clearProgress()
-	fmt.Fprintln(o.err, "warning:", message.OneLine(name+": "+why))
+	fmt.Fprintln(o.Err, "warning:", message.OneLine(name+": "+why))
 }
 
 func (o *searchOutput) progress(done, total recording.BundleHeader) {
 	if o.screen == nil || time.Since(o.shownAt) < progressInterval {
 		return
 	}
-	width, _ := o.screen.size()
+	width, _ := o.screen.Size()
 	text := fmt.Sprintf("Searching: %d of %d recordings, %s of %s",
-		done.Recordings, total.Recordings, byteSize(done.Bytes), byteSize(max(total.Bytes, done.Bytes)))
-	fmt.Fprint(o.err, "\r"+cut(text, width-1)+"\x1b[K")
+		done.Recordings, total.Recordings, command.ByteSize(done.Bytes), command.ByteSize(max(total.Bytes, done.Bytes)))
+	fmt.Fprint(o.Err, "\r"+command.Cut(text, width-1)+"\x1b[K")
 	o.shown = true
 	o.shownAt = time.Now()
 }
 
 func (o *searchOutput) clearProgress() {
 	if o.shown {
-		fmt.Fprint(o.err, "\r\x1b[K")
+		fmt.Fprint(o.Err, "\r\x1b[K")
 		o.shown = false
 	}
 }

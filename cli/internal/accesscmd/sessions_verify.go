@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"fmt"
@@ -6,12 +6,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/recording/playback"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-func newSessionsVerify(s streams) *cobra.Command {
+func newSessionsVerify(s command.Streams) *cobra.Command {
 	var a archive
 	var auditLogs []string
 	cmd := &cobra.Command{
@@ -34,7 +35,7 @@ COMMAND --audit-log=audit.log --audit-log=audit.log.1.gz
 COMMAND --directory=a --directory=b --audit-log=all.jsonl`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request := admin.SessionRequest{Action: "verify"}
 			if len(auditLogs) > 0 {
@@ -53,10 +54,10 @@ COMMAND --directory=a --directory=b --audit-log=all.jsonl`,
 				report.RequireAnchor()
 			}
 			for _, problem := range report.Problems {
-				fmt.Fprintln(s.out, message.OneLine(problem))
+				fmt.Fprintln(s.Out, message.OneLine(problem))
 			}
 			for _, note := range report.Notes {
-				fmt.Fprintln(s.err, "note:", message.OneLine(note))
+				fmt.Fprintln(s.Err, "note:", message.OneLine(note))
 			}
 			counts := fmt.Sprintf("%d intact, %d still running", report.Checked, report.Running)
 			if len(auditLogs) > 0 {
@@ -65,9 +66,9 @@ COMMAND --directory=a --directory=b --audit-log=all.jsonl`,
 			if len(report.Problems) > 0 {
 				return fmt.Errorf("the verification has failed: %s", counts)
 			}
-			fmt.Fprintf(s.out, "No recording is missing or changed: %s.\n", counts)
+			fmt.Fprintf(s.Out, "No recording is missing or changed: %s.\n", counts)
 			if report.Head != "" {
-				fmt.Fprintf(s.out, "The chain ends with %s.\n", message.OneLine(report.Head))
+				fmt.Fprintf(s.Out, "The chain ends with %s.\n", message.OneLine(report.Head))
 			}
 			return nil
 		},

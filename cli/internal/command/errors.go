@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,43 +19,44 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
-// Exit codes. Like kubectl proxy, kuberelay proxy uses exitFailure for every error except an invalid
+// Exit codes. Like kubectl proxy, kuberelay proxy uses ExitFailure for every error except an invalid
 // filter pattern.
 const (
-	exitFailure = 1
-	exitUsage   = 2
+	ExitFailure = 1
+	ExitUsage   = 2
 	exitPattern = 255
 )
 
-// usageError says that the command line is invalid.
-type usageError struct {
+// UsageError says that the command line is invalid.
+type UsageError struct {
 	cmd *cobra.Command
 	err error
 }
 
-// newUsageError returns err as a mistake in the command line of cmd. It is printed with a pointer to the help.
-func newUsageError(cmd *cobra.Command, err error) error { return &usageError{cmd, err} }
+// NewUsageError returns err as a mistake in the command line of cmd. It is printed with a pointer to the help.
+func NewUsageError(cmd *cobra.Command, err error) error { return &UsageError{cmd, err} }
 
-func (e *usageError) Error() string {
+func (e *UsageError) Error() string {
 	return fmt.Sprintf("%v\nSee '%s --help' for usage.", e.err, e.cmd.CommandPath())
 }
 
-func (e *usageError) Unwrap() error { return e.err }
+func (e *UsageError) Unwrap() error { return e.err }
 
-// code returns exitUsage, or kubectl's exitFailure for the commands that replace a kubectl command.
-func (e *usageError) code() int {
-	if e.cmd.Annotations[kubectlCodes] != "" {
-		return exitFailure
+// code returns ExitUsage, or kubectl's ExitFailure for the commands that replace a kubectl command.
+func (e *UsageError) code() int {
+	if e.cmd.Annotations[KubectlCodes] != "" {
+		return ExitFailure
 	}
-	return exitUsage
+	return ExitUsage
 }
 
-type unknownCommand struct {
+// UnknownCommand says that an argument names no command.
+type UnknownCommand struct {
 	name        string
 	suggestions []string
 }
 
-func (e unknownCommand) Error() string {
+func (e UnknownCommand) Error() string {
 	text := fmt.Sprintf("unknown command %q", e.name)
 	if len(e.suggestions) > 0 {
 		text += ", did you mean " + strings.Join(e.suggestions, " or ") + "?"
@@ -62,17 +64,17 @@ func (e unknownCommand) Error() string {
 	return text
 }
 
-// report prints err as kubectl prints it and returns the exit code.
-func report(w io.Writer, err error) int {
-	var usage *usageError
+// Report prints err as kubectl prints it and returns the exit code.
+func Report(w io.Writer, err error) int {
+	var usage *UsageError
 	var pattern *filter.PatternError
-	var signal interrupted
-	var command *commandError
+	var signal InterruptedError
+	var exit *ExitError
 	switch {
 	case err == nil:
 		return 0
-	case errors.Is(err, errNo):
-		return exitFailure
+	case errors.Is(err, ErrNo):
+		return ExitFailure
 	case errors.As(err, &usage):
 		fmt.Fprintf(w, "error: %v\n", usage)
 		return usage.code()
@@ -80,19 +82,19 @@ func report(w io.Writer, err error) int {
 		fmt.Fprintf(w, "%s%v\n", fatalHeader(time.Now()), pattern)
 		return exitPattern
 	case errors.As(err, &signal):
-		return signal.code()
-	case errors.As(err, &command):
-		report(w, command.err)
-		return command.code
+		return signal.Code()
+	case errors.As(err, &exit):
+		Report(w, exit.Err)
+		return exit.Code
 	}
 	for _, err := range message.SplitErrors(err) {
-		fmt.Fprintln(w, errorText(err))
+		fmt.Fprintln(w, ErrorText(err))
 	}
-	return exitFailure
+	return ExitFailure
 }
 
-// errorText formats a fatal error as kubectl's StandardErrorMessage and CheckErr do.
-func errorText(err error) string {
+// ErrorText formats a fatal error as kubectl's StandardErrorMessage and CheckErr do.
+func ErrorText(err error) string {
 	if u, ok := errors.AsType[*url.Error](err); ok && u.Op == "parse" {
 		return fmt.Sprintf("Unable to connect to the server: %v", u.Err)
 	}
@@ -113,4 +115,32 @@ func errorText(err error) string {
 func fatalHeader(now time.Time) string {
 	_, file, line, _ := runtime.Caller(1)
 	return fmt.Sprintf("F%s %7d %s:%d] ", now.Format("0102 15:04:05.000000"), os.Getpid(), filepath.Base(file), line)
+}
+
+// ErrNo makes a command exit with code 1 and no error message, because it has already printed its
+// negative result.
+var ErrNo = errors.New("no")
+
+// KubectlCodes annotates commands that use kubectl's exit codes.
+const KubectlCodes = "kuberelay/kubectl-exit-codes"
+
+// ExitError gives kuberelay the exit code of the command that it ran.
+type ExitError struct {
+	Code int
+	Err  error // nil if there is nothing to print
+}
+
+func (e *ExitError) Error() string { return fmt.Sprintf("exit code %d", e.Code) }
+
+// InterruptedError says that a second signal cut the shutdown short.
+type InterruptedError struct{ Signal os.Signal }
+
+func (i InterruptedError) Error() string { return i.Signal.String() }
+
+// Code is the exit code that shells report for a process killed by the signal.
+func (i InterruptedError) Code() int {
+	if n, ok := i.Signal.(syscall.Signal); ok {
+		return 128 + int(n)
+	}
+	return ExitFailure
 }

@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"errors"
@@ -27,30 +27,13 @@ func TestReport(t *testing.T) {
 		{"client-go's aggregate of one", utilerrors.NewAggregate([]error{a}), 1, "error: a\n"},
 		{"a URL that cannot be parsed", &url.Error{Op: "parse", URL: "x", Err: a}, 1, "Unable to connect to the server: a\n"},
 		{"a request that failed", &url.Error{Op: "Get", URL: "https://h", Err: a}, 1, "error: Get \"https://h\": a\n"},
-		{"a second signal", interrupted{signal: syscall.SIGINT}, 130, ""},
+		{"a second signal", InterruptedError{Signal: syscall.SIGINT}, 130, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var w strings.Builder
-			if code := report(&w, tc.err); code != tc.code || w.String() != tc.want {
+			if code := Report(&w, tc.err); code != tc.code || w.String() != tc.want {
 				t.Errorf("report(%v) = %d, %q, want %d, %q", tc.err, code, w.String(), tc.code, tc.want)
 			}
 		})
-	}
-}
-
-func TestWrap(t *testing.T) {
-	for _, tc := range []struct {
-		text  string
-		width int
-		want  string
-	}{
-		{"", 10, ""},
-		{"one two three", 7, "one two|three"},
-		{"one  two", 80, "one two"},
-		{"a-word-that-is-too-long ends", 5, "a-word-that-is-too-long|ends"},
-	} {
-		if got := strings.Join(wrap(tc.text, tc.width), "|"); got != tc.want {
-			t.Errorf("wrap(%q, %d) = %q, want %q", tc.text, tc.width, got, tc.want)
-		}
 	}
 }

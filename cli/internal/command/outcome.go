@@ -1,31 +1,38 @@
-package cli
+package command
 
 import (
 	"fmt"
 	"os"
 )
 
-// printTo returns a function that prints what a change is useless without, such as roles.
-func printTo(out *os.File) func([]byte) error {
+// PrintTo returns a function that prints what a change is useless without, such as roles.
+func PrintTo(out *os.File) func([]byte) error {
 	return func(text []byte) error {
 		_, err := out.Write(text)
-		return explainRollback(err)
+		return ExplainRollback(err)
 	}
 }
 
-// explainRollback adds the consequence to the error of such a print. It returns nil for nil.
-func explainRollback(err error) error {
+// ExplainRollback adds the consequence to the error of such a print. It returns nil for nil.
+func ExplainRollback(err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("%w, so the command's changes are rolled back: check where its output goes, and run it again", err)
 }
 
-// writeOutcome writes warnings, and then what was done, to standard error. The change is made by then, so
+// WriteOutcome writes warnings, and then what was done, to standard error. The change is made by then, so
 // a closed output is no failure, and must not keep the command from its remaining steps.
-func writeOutcome(s streams, warnings []string, text string) {
+func WriteOutcome(s Streams, warnings []string, text string) {
 	for _, warning := range warnings {
-		fmt.Fprintln(s.err, "warning: "+warning)
+		fmt.Fprintln(s.Err, "warning: "+warning)
 	}
-	fmt.Fprint(s.err, text)
+	fmt.Fprint(s.Err, text)
+}
+
+// PrintWarnings writes each warning on a line of standard error.
+func PrintWarnings(s Streams, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(s.Err, "warning: %s\n", warning)
+	}
 }

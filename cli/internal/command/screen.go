@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"fmt"
@@ -18,19 +18,19 @@ const (
 	clearBelow  = "\x1b[J"
 )
 
-// screen is a terminal that shows successive texts in the same place. Lines are
+// Screen is a terminal that shows successive texts in the same place. Lines are
 // overwritten instead of cleared first, to avoid flicker.
-type screen struct {
-	out  io.Writer
-	size func() (width, height int)
+type Screen struct {
+	Out  io.Writer
+	Size func() (width, height int)
 }
 
-// terminalScreen returns the screen of a terminal; nil if f is not one.
-func terminalScreen(f *os.File) *screen {
+// TerminalScreen returns the screen of a terminal; nil if f is not one.
+func TerminalScreen(f *os.File) *Screen {
 	if !term.IsTerminal(int(f.Fd())) {
 		return nil
 	}
-	return &screen{f, func() (int, int) {
+	return &Screen{f, func() (int, int) {
 		width, height, err := term.GetSize(int(f.Fd()))
 		if err != nil || width <= 0 || height <= 0 {
 			return 80, 24
@@ -39,13 +39,15 @@ func terminalScreen(f *os.File) *screen {
 	}}
 }
 
-func (s *screen) open() { fmt.Fprint(s.out, enterScreen) }
+// Open switches the terminal to its alternate screen.
+func (s *Screen) Open() { fmt.Fprint(s.Out, enterScreen) }
 
-func (s *screen) close() { fmt.Fprint(s.out, leaveScreen) }
+// Close restores the terminal's previous content.
+func (s *Screen) Close() { fmt.Fprint(s.Out, leaveScreen) }
 
-// show shows as much of a text as fits, and says how much does not.
-func (s *screen) show(text string) error {
-	width, height := s.size()
+// Show shows as much of a text as fits, and says how much does not.
+func (s *Screen) Show(text string) error {
+	width, height := s.Size()
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	if rest := len(lines) - height + 1; rest > 1 {
 		lines = append(lines[:max(height-1, 0)], fmt.Sprintf("(%d more lines: the window is too small)", rest))
@@ -56,15 +58,15 @@ func (s *screen) show(text string) error {
 		if i > 0 {
 			b.WriteString("\r\n")
 		}
-		b.WriteString(cut(line, width-1) + clearLine) // in the last column, clearLine would erase the last character
+		b.WriteString(Cut(line, width-1) + clearLine) // in the last column, clearLine would erase the last character
 	}
 	b.WriteString(clearBelow)
-	_, err := io.WriteString(s.out, b.String())
+	_, err := io.WriteString(s.Out, b.String())
 	return err
 }
 
-// cut truncates a line to a width, with an ellipsis.
-func cut(line string, width int) string {
+// Cut truncates a line to a width, with an ellipsis.
+func Cut(line string, width int) string {
 	runes := []rune(line)
 	if len(runes) <= width || width < 1 {
 		return line

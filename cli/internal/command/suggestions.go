@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"errors"
@@ -23,8 +23,8 @@ func similarCommands(cmd *cobra.Command, name string) []string {
 	return cmd.SuggestionsFor(name)
 }
 
-// similarFlag returns the flag of cmd that is closest to the unknown one in err, or "" if none is close.
-func similarFlag(cmd *cobra.Command, err error) string {
+// SimilarFlag returns the flag of cmd that is closest to the unknown one in err, or "" if none is close.
+func SimilarFlag(cmd *cobra.Command, err error) string {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok || unknown.GetSpecifiedShortnames() != "" {
 		return ""

@@ -1,4 +1,4 @@
-package cli
+package connection
 
 import (
 	"cmp"
@@ -19,34 +19,34 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/pin"
 )
 
-// connection holds kubectl's connection flags and loads the kubeconfig with them.
+// Flags holds kubectl's connection flags and loads the kubeconfig with them.
 // They are client-go's flags: k8s.io/cli-runtime has the same ones, and costs 37 MB
 // of resident memory.
-type connection struct {
-	kubeconfig string
-	overrides  clientcmd.ConfigOverrides
+type Flags struct {
+	Kubeconfig string
+	Overrides  clientcmd.ConfigOverrides
 	userExtra  []string
 	kuberc     string
 
 	piped   atomic.Pointer[api.Config] // see loader
-	context pin.Context
+	Context pin.Context
 	pinned  bool // every load uses the context of the first load
 	follows bool // a running proxy follows the kubeconfig
-	service bool // the process is a service of kuberelay autostart
+	Service bool // the process is a service of kuberelay autostart
 	servers bool // --servers is given
-	wraps   bool // under kuberelay run, whose command gets another kubeconfig
+	Wraps   bool // under kuberelay run, whose command gets another kubeconfig
 
-	missing   atomic.Pointer[string] // see warnings
-	noServer  atomic.Pointer[string] // see fallback
+	missing   atomic.Pointer[string] // see Warnings
+	noServer  atomic.Pointer[string] // see Fallback
 	named     atomic.Bool            // some load has found a server other than client-go's default
 	ownServer atomic.Bool            // as named, but without the help of serviceAccount
 
 	plainHTTP atomic.Bool // the last load found a server without TLS
 }
 
-// addFlags adds the flags to fs. Those that only affect other commands of kubectl go
+// AddFlags adds the flags to fs. Those that only affect other commands of kubectl go
 // to ignored.
-func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
+func (c *Flags) AddFlags(fs, ignored *pflag.FlagSet) {
 	names := clientcmd.RecommendedConfigOverrideFlags("")
 	names.ClusterOverrideFlags.APIServer.ShortName = "s"
 	namespace := names.ContextOverrideFlags.Namespace
@@ -55,8 +55,8 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 	names.Timeout = clientcmd.FlagInfo{}
 
 	all := pflag.NewFlagSet("connection", pflag.ContinueOnError)
-	clientcmd.BindOverrideFlags(&c.overrides, all, names)
-	all.StringVar(&c.kubeconfig, "kubeconfig", "", "")
+	clientcmd.BindOverrideFlags(&c.Overrides, all, names)
+	all.StringVar(&c.Kubeconfig, "kubeconfig", "", "")
 	all.StringArrayVar(&c.userExtra, "as-user-extra", nil, "")
 	for _, f := range connectionFlags {
 		flag := all.Lookup(f.name)
@@ -66,58 +66,58 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 
 	namespace.BindStringFlag(ignored, new(string))
 	ignored.StringVar(&c.kuberc, "kuberc", "", "")
-	timeout.BindStringFlag(ignored, &c.overrides.Timeout)
+	timeout.BindStringFlag(ignored, &c.Overrides.Timeout)
 }
 
-// configure returns a daemon configuration for the kubeconfig, and warnings for the user. Without
+// Configure returns a daemon configuration for the kubeconfig, and warnings for the user. Without
 // --follow-kubeconfig, later loads keep the context of the first load.
-func (c *connection) configure(flags config.ProxyFlags) (*config.Configuration, []string, error) {
+func (c *Flags) Configure(flags config.ProxyFlags) (*config.Configuration, []string, error) {
 	c.pinned = !flags.FollowKubeconfig
 	c.follows = flags.FollowKubeconfig
-	c.promoteServer(flags.Servers)
+	c.PromoteServer(flags.Servers)
 	return flags.Configuration(config.Connection{
-		Load: c.load, Files: c.files, Hosts: c.hosts, Login: c.login, SavedLogin: savedLoginOf,
+		Load: c.Load, Files: c.Files, Hosts: c.Hosts, Login: c.login, SavedLogin: SavedLoginOf,
 	})
 }
 
-// promoteServer makes the first of --servers act as --server if nothing else names a server. Errors are left to
+// PromoteServer makes the first of --servers act as --server if nothing else names a server. Errors are left to
 // [config.ProxyFlags.Configuration].
-func (c *connection) promoteServer(servers []string) {
+func (c *Flags) PromoteServer(servers []string) {
 	if len(servers) == 0 {
 		return
 	}
 	c.servers = true
 	first, invalid := config.ParseServer(servers[0])
-	_, err := c.load()
-	if _, current, _ := c.currentContext(); invalid == nil && err == nil && !c.named.Load() && current.Cluster == "" {
-		c.overrides.ClusterInfo.Server = first.String()
+	_, err := c.Load()
+	if _, current, _ := c.CurrentContext(); invalid == nil && err == nil && !c.named.Load() && current.Cluster == "" {
+		c.Overrides.ClusterInfo.Server = first.String()
 	}
 }
 
-// loader returns the loader for the kubeconfig files.
-func (c *connection) loader() clientcmd.ClientConfigLoader {
-	files := loader{c.rules(), &c.piped}
+// Loader returns the loader for the kubeconfig files.
+func (c *Flags) Loader() clientcmd.ClientConfigLoader {
+	files := loader{c.Rules(), &c.piped}
 	if c.pinned {
-		return c.context.Loader(files, &c.overrides)
+		return c.Context.Loader(files, &c.Overrides)
 	}
 	return files
 }
 
-// load reads the files again. See config.Connection.
-func (c *connection) load() (*rest.Config, error) {
+// Load reads the files again. See config.Connection.
+func (c *Flags) Load() (*rest.Config, error) {
 	overrides, err := c.effective()
 	if err != nil {
 		return nil, err
 	}
-	kubeconfig := newClientConfig(kubeconfigfile.LimitToken(c.loader(), overrides), overrides)
+	kubeconfig := newClientConfig(kubeconfigfile.LimitToken(c.Loader(), overrides), overrides)
 	loaded, err := withKuberc{kubeconfig, c.kuberc}.ClientConfig()
 	if err != nil && c.follows {
-		return nil, c.explain(c.withContextNames(err))
+		return nil, c.Explain(c.withContextNames(err))
 	}
 	if err != nil {
 		return nil, c.withContextNames(err)
 	}
-	fallback := loaded.Host == fallbackServer && c.overrides.ClusterInfo.Server == ""
+	fallback := loaded.Host == fallbackServer && c.Overrides.ClusterInfo.Server == ""
 	noServer := ""
 	if fallback {
 		noServer = c.whyNoServer(kubeconfig)
@@ -146,32 +146,32 @@ func (c *connection) load() (*rest.Config, error) {
 	return loaded, nil
 }
 
-// hosts reads the hosts that the kubeconfig lists for its server. See config.Connection.
-func (c *connection) hosts() ([]string, error) {
-	if c.overrides.ClusterInfo.Server != "" {
+// Hosts reads the hosts that the kubeconfig lists for its server. See config.Connection.
+func (c *Flags) Hosts() ([]string, error) {
+	if c.Overrides.ClusterInfo.Server != "" {
 		return nil, nil // the list belongs to the server that --server replaces
 	}
-	k, err := c.loader().Load()
+	k, err := c.Loader().Load()
 	if err != nil {
 		return nil, err
 	}
-	name := c.overrides.Context.Cluster
-	if context := k.Contexts[cmp.Or(c.overrides.CurrentContext, k.CurrentContext)]; context != nil {
+	name := c.Overrides.Context.Cluster
+	if context := k.Contexts[cmp.Or(c.Overrides.CurrentContext, k.CurrentContext)]; context != nil {
 		name = cmp.Or(name, context.Cluster)
 	}
 	return hosts.FromKubeconfig(k.Clusters[name])
 }
 
-// currentContext returns the context in use, with the flags' overrides of cluster, user and namespace
+// CurrentContext returns the context in use, with the flags' overrides of cluster, user and namespace
 // applied.
-func (c *connection) currentContext() (name string, current api.Context, err error) {
-	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), withoutRequestFlags(c.overrides))
+func (c *Flags) CurrentContext() (name string, current api.Context, err error) {
+	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.Loader(), withoutRequestFlags(c.Overrides))
 	k, err := kubeconfig.RawConfig()
 	if err != nil {
 		return "", current, err
 	}
-	name = cmp.Or(c.overrides.CurrentContext, k.CurrentContext)
-	current = c.overrides.Context
+	name = cmp.Or(c.Overrides.CurrentContext, k.CurrentContext)
+	current = c.Overrides.Context
 	if entry := k.Contexts[name]; entry != nil {
 		current.Cluster = cmp.Or(current.Cluster, entry.Cluster)
 		current.AuthInfo = cmp.Or(current.AuthInfo, entry.AuthInfo)
@@ -183,12 +183,12 @@ func (c *connection) currentContext() (name string, current api.Context, err err
 }
 
 // namespace returns the namespace of a kubeconfig that was loaded [withoutRequestFlags].
-func (c *connection) namespace(kubeconfig clientcmd.ClientConfig) (string, error) {
+func (c *Flags) namespace(kubeconfig clientcmd.ClientConfig) (string, error) {
 	namespace, _, err := kubeconfig.Namespace()
 	if err != nil && !clientcmd.IsEmptyConfig(err) {
 		// The kubeconfig may be valid only with those flags, as a user with as-groups is with --as.
-		overrides := c.overrides
-		namespace, _, err = clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), &overrides).Namespace()
+		overrides := c.Overrides
+		namespace, _, err = clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.Loader(), &overrides).Namespace()
 	}
 	if clientcmd.IsEmptyConfig(err) {
 		return "default", nil
@@ -197,8 +197,8 @@ func (c *connection) namespace(kubeconfig clientcmd.ClientConfig) (string, error
 }
 
 // effective returns the overrides from the command line, for one load.
-func (c *connection) effective() (*clientcmd.ConfigOverrides, error) {
-	o := c.overrides
+func (c *Flags) effective() (*clientcmd.ConfigOverrides, error) {
+	o := c.Overrides
 	o.ClusterDefaults = clientcmd.ClusterDefaults // http://localhost:8080 when nothing is configured
 	for _, extra := range c.userExtra {
 		key, value, ok := strings.Cut(extra, "=")
@@ -213,10 +213,10 @@ func (c *connection) effective() (*clientcmd.ConfigOverrides, error) {
 	return &o, nil
 }
 
-// rules selects the files: only --kubeconfig, or those in KUBECONFIG, or
+// Rules selects the files: only --kubeconfig, or those in KUBECONFIG, or
 // ~/.kube/config.
-func (c *connection) rules() kubeconfigfile.Rules {
-	r := kubeconfigfile.DefaultRules(c.kubeconfig)
+func (c *Flags) Rules() kubeconfigfile.Rules {
+	r := kubeconfigfile.DefaultRules(c.Kubeconfig)
 	r.DefaultClientConfig = &clientcmd.DefaultClientConfig
 	r.Warner = func(err error) {
 		text := err.Error()
@@ -225,13 +225,13 @@ func (c *connection) rules() kubeconfigfile.Rules {
 	return r
 }
 
-// warnings reports files that KUBECONFIG names but the last load did not find, that
+// Warnings reports files that KUBECONFIG names but the last load did not find, that
 // no kubeconfig names a server, and that a token is dropped.
-func (c *connection) warnings() (w []string) {
+func (c *Flags) Warnings() (w []string) {
 	if text := c.missing.Load(); text != nil {
 		w = append(w, *text+" (named by KUBECONFIG)")
 	}
-	if text := c.fallback(); text != "" {
+	if text := c.Fallback(); text != "" {
 		w = append(w, text)
 	}
 	if c.plainHTTP.Load() && c.hasToken() {
@@ -241,18 +241,18 @@ func (c *connection) warnings() (w []string) {
 }
 
 // hasToken reports whether the flags or the kubeconfig's user have a token, or a plugin that may return one.
-func (c *connection) hasToken() bool {
-	_, current, _ := c.currentContext()
+func (c *Flags) hasToken() bool {
+	_, current, _ := c.CurrentContext()
 	user := new(api.AuthInfo)
-	if k, err := c.loader().Load(); err == nil {
+	if k, err := c.Loader().Load(); err == nil {
 		user = cmp.Or(k.AuthInfos[current.AuthInfo], user)
 	}
-	return cmp.Or(c.overrides.AuthInfo.Token, user.Token, user.TokenFile) != "" || user.Exec != nil || user.AuthProvider != nil
+	return cmp.Or(c.Overrides.AuthInfo.Token, user.Token, user.TokenFile) != "" || user.Exec != nil || user.AuthProvider != nil
 }
 
-// files are the kubeconfig files that load reads again. See config.Connection.
-func (c *connection) files() []string {
-	files := c.rules().GetLoadingPrecedence()
+// Files are the kubeconfig files that load reads again. See config.Connection.
+func (c *Flags) Files() []string {
+	files := c.Rules().GetLoadingPrecedence()
 	if c.piped.Load() != nil || slices.ContainsFunc(files, isPipe) {
 		return nil
 	}
@@ -309,4 +309,13 @@ var connectionFlags = []struct{ name, usage string }{
 	{"as-group", "Group to impersonate, this flag can be repeated to specify multiple groups."},
 	{"as-user-extra",
 		"User extra to impersonate, as KEY=VALUE, this flag can be repeated to specify multiple values for the same key."},
+}
+
+// ImpersonationFlags have no effect on access requests and approvals, which always use the caller's
+// own identity.
+var ImpersonationFlags = []string{"as", "as-uid", "as-group", "as-user-extra"}
+
+// Given reports whether a command line has any of the connection flags.
+func Given(fs *pflag.FlagSet) bool {
+	return slices.ContainsFunc(connectionFlags, func(f struct{ name, usage string }) bool { return fs.Changed(f.name) })
 }

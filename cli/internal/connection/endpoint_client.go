@@ -1,4 +1,4 @@
-package cli
+package connection
 
 import (
 	"bytes"
@@ -22,15 +22,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
 // nextHostAfter is how long to wait for a host before also trying the next one.
 const nextHostAfter = time.Second
 
-// endpointClient calls one of kuberelay's own endpoints. It connects to the server of a kubeconfig's
+// EndpointClient calls one of kuberelay's own endpoints. It connects to the server of a kubeconfig's
 // context, or to another known host of the same installation.
-type endpointClient struct {
+type EndpointClient struct {
 	path  string
 	hosts []endpointHost // the one that responded last comes first
 }
@@ -48,9 +49,9 @@ func (e noResponseError) Unwrap() error { return e.error }
 // hostRemovedError is the response of a host that an operator has removed. It has processed nothing.
 type hostRemovedError struct{ error }
 
-// endpointClient returns a client for the endpoint at path on the server of the kubeconfig's context.
-func (c *connection) endpointClient(path string) (*endpointClient, error) {
-	loaded, err := c.load()
+// EndpointClient returns a client for the endpoint at path on the server of the kubeconfig's context.
+func (c *Flags) EndpointClient(path string) (*EndpointClient, error) {
+	loaded, err := c.Load()
 	if err != nil {
 		return nil, err
 	}
@@ -63,9 +64,9 @@ func (c *connection) endpointClient(path string) (*endpointClient, error) {
 		return nil, err
 	}
 	defer k.Close()
-	seeds, _ := c.hosts() // optional; kuberelay doctor reports the error
-	f := &endpointClient{path: path}
-	for _, h := range cluster.KnownHosts(k.Endpoint(), seeds, cacheDirectory()) {
+	seeds, _ := c.Hosts() // optional; kuberelay doctor reports the error
+	f := &EndpointClient{path: path}
+	for _, h := range cluster.KnownHosts(k.Endpoint(), seeds, CacheDirectory()) {
 		at := rest.CopyConfig(loaded)
 		if at.ServerName != h.ServerName {
 			at.ServerName = h.ServerName
@@ -81,9 +82,9 @@ func (c *connection) endpointClient(path string) (*endpointClient, error) {
 	return f, nil
 }
 
-// do sends a request to a host that responds, and decodes the response. Only a GET is repeated: a
+// Do sends a request to a host that responds, and decodes the response. Only a GET is repeated: a
 // request that changes something may have been processed, unless its host was removed.
-func (f *endpointClient) do(ctx context.Context, method string, request, into any) (err error) {
+func (f *EndpointClient) Do(ctx context.Context, method string, request, into any) (err error) {
 	for range f.hosts {
 		if err = f.choose(ctx); err != nil {
 			return err
@@ -107,7 +108,7 @@ var hostChoiceGuard = guard.At("choice of a host")
 
 // choose puts the first host that responds to the front of the list. It asks the next host when one
 // fails or is slow. A refusal counts as a response, so that a revoked client does not try other hosts.
-func (f *endpointClient) choose(ctx context.Context) error {
+func (f *EndpointClient) choose(ctx context.Context) error {
 	if len(f.hosts) == 1 {
 		return nil
 	}
@@ -187,10 +188,24 @@ func (h endpointHost) send(ctx context.Context, method, path string, request, in
 	case causes[0].Type == localreply.CauseHostRemoved:
 		return hostRemovedError{fmt.Errorf("%s: %s", r.URL.Host, text)}
 	}
-	return refusedByListener(text)
+	return RefusedError(text)
 }
 
-// refusedByListener is the message of a refusal that is known to be kuberelay's.
-type refusedByListener string
+// RefusedError is the message of a refusal that is known to be kuberelay's.
+type RefusedError string
 
-func (e refusedByListener) Error() string { return string(e) }
+func (e RefusedError) Error() string { return string(e) }
+
+const (
+	// requestTimeout bounds one request, whose decision may be queued behind another.
+	requestTimeout = 30 * time.Second
+	// maxGrantResponse bounds the size of a response.
+	maxGrantResponse = 1 << 20
+)
+
+// Grants returns the access requests and grants that the listener shows to this client.
+func (f *EndpointClient) Grants(ctx context.Context) ([]accesscontrol.GrantState, error) {
+	var list accesscontrol.GrantList
+	err := f.Do(ctx, http.MethodGet, nil, &list)
+	return list.Grants, err
+}

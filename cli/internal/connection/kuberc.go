@@ -1,4 +1,4 @@
-package cli
+package connection
 
 import (
 	"bufio"
@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
@@ -110,4 +111,12 @@ func (k withKuberc) ClientConfig() (*rest.Config, error) {
 		loaded.ExecProvider.PluginPolicy, err = pluginPolicy(k.kuberc)
 	}
 	return loaded, err
+}
+
+// AdminKubeconfig returns a context of an administrator's kubeconfig. An empty path or context means
+// kubectl's default.
+func AdminKubeconfig(path, context string) clientcmd.ClientConfig {
+	overrides := &clientcmd.ConfigOverrides{CurrentContext: context}
+	rules := kubeconfigfile.LimitToken(kubeconfigfile.DefaultRules(path), overrides)
+	return withKuberc{kubeconfigReader: clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, overrides, os.Stdin)}
 }

@@ -1,4 +1,4 @@
-package cli
+package connection
 
 import (
 	"fmt"
@@ -23,7 +23,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}]`)
 	const head = "kind: Preference\napiVersion: kubectl.config.k8s.io/"
 	for _, skipped := range []string{"", "a: [", "- a list", head + "v9", head + "v1beta1\naliases: 3"} {
 		t.Setenv("KUBERC", put(skipped+"\n---\n"+head+"v1beta1\ncredentialPluginPolicy: DenyAll\n"))
-		if got, err := adminKubeconfig(kubeconfig, "c").ClientConfig(); err != nil || got.ExecProvider.PluginPolicy.PolicyType != "DenyAll" {
+		if got, err := AdminKubeconfig(kubeconfig, "c").ClientConfig(); err != nil || got.ExecProvider.PluginPolicy.PolicyType != "DenyAll" {
 			t.Errorf("after %q: got %v, %v", skipped, got, err)
 		}
 	}

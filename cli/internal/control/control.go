@@ -1,6 +1,7 @@
-package cli
+package control
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
@@ -18,83 +21,84 @@ import (
 
 // Exit codes of operator commands.
 const (
-	exitDegraded   = 3
-	exitNotRunning = 4
+	ExitDegraded   = 3
+	ExitNotRunning = 4
 )
 
 // defaultControlSocket is the path in the packages' systemd unit.
 const defaultControlSocket = "/run/kuberelay/admin.sock"
 
-// completionTimeout bounds how long shell completion waits for names.
-const completionTimeout = time.Second
+// CompletionTimeout bounds how long shell completion waits for names.
+const CompletionTimeout = time.Second
 
-// degradedError says that the process runs but something is wrong.
-type degradedError struct{ why error }
+// DegradedError says that the process runs but something is wrong.
+type DegradedError struct{ Why error }
 
-func (e *degradedError) Error() string { return "degraded: " + e.why.Error() }
+func (e *DegradedError) Error() string { return "degraded: " + e.Why.Error() }
 
-// exitCode returns the specific exit code for err, or code if there is none.
-func exitCode(err error, code int) int {
-	if _, degraded := errors.AsType[*degradedError](err); degraded {
-		return exitDegraded
+// ExitCode returns the specific exit code for err, or code if there is none.
+func ExitCode(err error, code int) int {
+	if _, degraded := errors.AsType[*DegradedError](err); degraded {
+		return ExitDegraded
 	}
 	if errors.Is(err, admin.ErrNotRunning) || errors.Is(err, admin.ErrSilent) {
-		return exitNotRunning
+		return ExitNotRunning
 	}
 	return code
 }
 
-// control finds the process that an operator's command addresses.
-type control struct {
-	config, socket string
+// Flags finds the process that an operator's command addresses.
+type Flags struct {
+	Config, Socket string
 }
 
-func (c *control) addFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&c.config, "config", "",
+// AddFlags adds --config and --control-socket.
+func (c *Flags) AddFlags(fs *pflag.FlagSet) {
+	fs.StringVar(&c.Config, "config", "",
 		"Path to the running process's configuration file, used to find admin.controlSocket.")
-	fs.StringVar(&c.socket, "control-socket", defaultControlSocket,
+	fs.StringVar(&c.Socket, "control-socket", defaultControlSocket,
 		"Path to the process's control socket. Takes precedence over --config.")
 }
 
-// client returns a client for the process. The caller closes it.
-func (c *control) client(cmd *cobra.Command) (*admin.Client, error) {
-	if c.config == "" || cmd.Flags().Changed("control-socket") {
-		return newControlClient(c.socket), nil
+// Client returns a client for the process. The caller closes it.
+func (c *Flags) Client(cmd *cobra.Command) (*admin.Client, error) {
+	if c.Config == "" || cmd.Flags().Changed("control-socket") {
+		return NewClient(c.Socket), nil
 	}
-	return controlClientOf(c.config)
+	return ClientOf(c.Config)
 }
 
-// flags returns the flags by which a suggested command reaches the same process, each with a space before it.
-func (c *control) flags(cmd *cobra.Command) (text string) {
-	if c.config != "" {
-		text = configFlag(c.config)
+// Args returns the flags by which a suggested command reaches the same process, each with a space before it.
+func (c *Flags) Args(cmd *cobra.Command) (text string) {
+	if c.Config != "" {
+		text = configfile.Flag(c.Config)
 	}
 	if cmd.Flags().Changed("control-socket") {
-		text += " --control-socket=" + message.ShellWord(c.socket)
+		text += " --control-socket=" + message.ShellWord(c.Socket)
 	}
 	return text
 }
 
-// controlClientOf returns a client for the process that uses a configuration file. The caller closes it.
-func controlClientOf(file string) (*admin.Client, error) {
-	socket, err := controlSocketOf(file)
+// ClientOf returns a client for the process that uses a configuration file. The caller closes it.
+func ClientOf(file string) (*admin.Client, error) {
+	socket, err := SocketOf(file)
 	if err != nil {
 		return nil, err
 	}
-	return newControlClient(socket), nil
+	return NewClient(socket), nil
 }
 
-// newControlClient returns a client that names the administrator behind sudo. The caller closes it.
-func newControlClient(socket string) *admin.Client {
+// NewClient returns a client that names the administrator behind sudo. The caller closes it.
+func NewClient(socket string) *admin.Client {
 	client := admin.NewClient(socket)
 	client.Login = operator.LoginUID()
 	return client
 }
 
-// controlSocketOf reads as little of a configuration file as it can: an operator must be
+// SocketOf reads as little of a configuration file as it can: an operator must be
 // able to reach a process whose file has become invalid since, or names files that
 // only the process can read.
-func controlSocketOf(path string) (string, error) {
+func SocketOf(path string) (string, error) {
 	data, err := strictyaml.ReadFile(path)
 	if err != nil {
 		return "", fmt.Errorf("--config: %w", err)
@@ -108,7 +112,7 @@ func controlSocketOf(path string) (string, error) {
 	}
 	if err := strictyaml.Unmarshal(data, &file); err != nil {
 		return "", fmt.Errorf("--config: %s: %w\nTo reach the running kuberelay without that file, pass --control-socket. "+
-			"To find the mistake, run kuberelay check%s", path, err, configFlag(path))
+			"To find the mistake, run kuberelay check%s", path, err, configfile.Flag(path))
 	}
 	socket := file.Admin.ControlSocket
 	address := file.Admin.Address
@@ -117,31 +121,31 @@ func controlSocketOf(path string) (string, error) {
 		address = string(host.Expand([]byte(address)))
 	}
 	if socket == "" {
-		return "", noControlSocketError{path, address}
+		return "", NoSocketError{path, address}
 	}
 	return socket, nil
 }
 
-// noControlSocketError is about a configuration file that has at most an admin.address.
-type noControlSocketError struct{ path, address string }
+// NoSocketError is about a configuration file that has at most an admin.address.
+type NoSocketError struct{ path, Address string }
 
-func (e noControlSocketError) Error() string {
+func (e NoSocketError) Error() string {
 	return "--config: " + e.path + " does not set admin.controlSocket, so its process cannot be reached: " +
 		"set it to a path such as " + defaultControlSocket + ", and restart kuberelay"
 }
 
-// do sends a request to the process. A refusal becomes one error per problem.
-func (c *control) do(cmd *cobra.Command, ask func(context.Context, *admin.Client) error) error {
-	client, err := c.client(cmd)
+// Do sends a request to the process. A refusal becomes one error per problem.
+func (c *Flags) Do(cmd *cobra.Command, ask func(context.Context, *admin.Client) error) error {
+	client, err := c.Client(cmd)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return withSocketHint(plainError(ask(cmd.Context(), client)))
+	return WithSocketHint(PlainError(ask(cmd.Context(), client)))
 }
 
-// plainError replaces a refusal with its problems.
-func plainError(err error) error {
+// PlainError replaces a refusal with its problems.
+func PlainError(err error) error {
 	refused, ok := errors.AsType[*admin.RefusedError](err)
 	if !ok {
 		return err
@@ -153,8 +157,8 @@ func plainError(err error) error {
 	return errors.Join(problems...)
 }
 
-// withSocketHint adds other ways to reach a process to the error about a missing control socket.
-func withSocketHint(err error) error {
+// WithSocketHint adds other ways to reach a process to the error about a missing control socket.
+func WithSocketHint(err error) error {
 	if errors.Is(err, admin.ErrNoSocket) {
 		return fmt.Errorf("%w (--config, --control-socket). kuberelay serve has a socket only if admin.controlSocket is set. "+
 			"To reach kuberelay proxy, start it with "+
@@ -163,11 +167,11 @@ func withSocketHint(err error) error {
 	return err
 }
 
-// suggest completes arguments from the process's status.
-func (c *control) suggest(cmd *cobra.Command, names func(admin.Status) []string) ([]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
+// Suggest completes arguments from the process's status.
+func (c *Flags) Suggest(cmd *cobra.Command, names func(admin.Status) []string) ([]string, cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), CompletionTimeout)
 	defer cancel()
-	client, err := c.client(cmd)
+	client, err := c.Client(cmd)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -179,15 +183,38 @@ func (c *control) suggest(cmd *cobra.Command, names func(admin.Status) []string)
 	return names(status), cobra.ShellCompDirectiveNoFileComp
 }
 
-// exactly requires one argument for each name.
-func exactly(names ...string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		switch {
-		case len(args) < len(names):
-			return newUsageError(cmd, fmt.Errorf("%s is missing", names[len(args)]))
-		case len(args) > len(names):
-			return newUsageError(cmd, fmt.Errorf("unexpected argument %q", args[len(names)]))
-		}
-		return nil
+// Configuration returns the running process's configuration and its path. It returns nil if the file
+// cannot be read, or belongs to a process with another control socket.
+func (c *Flags) Configuration(cmd *cobra.Command) (_ *config.Configuration, path string) {
+	path = cmp.Or(c.Config, configfile.Default)
+	text, _ := strictyaml.ReadFile(path) // an operator may have only the socket
+	cfg, err := config.Parse(text, path)
+	if err != nil {
+		return nil, ""
 	}
+	socketFromFlag := c.Config == "" || cmd.Flags().Changed("control-socket")
+	if socketFromFlag && !sameSocket(cfg.Admin.ControlSocket, c.Socket) {
+		return nil, ""
+	}
+	return cfg, path
+}
+
+// sameSocket reports whether two paths lead to one socket, as those in /run and /var/run do.
+func sameSocket(a, b string) bool {
+	return a == b || filestate.SameFile(a, b)
+}
+
+// hostsTimeout bounds the request for the list of peers. A kubeconfig also works without that list.
+const hostsTimeout = 3 * time.Second
+
+// StatusOf returns the status of the process behind a control socket. It waits for at most hostsTimeout.
+func StatusOf(ctx context.Context, socket string) (admin.Status, error) {
+	if socket == "" {
+		return admin.Status{}, errors.New("the configuration has no admin.controlSocket")
+	}
+	ctx, cancel := context.WithTimeout(ctx, hostsTimeout)
+	defer cancel()
+	client := admin.NewClient(socket)
+	defer client.Close()
+	return client.Status(ctx)
 }

@@ -1,4 +1,4 @@
-package cli
+package control
 
 import (
 	"fmt"
@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// writeHosts prints a line for each host that confirmed a decision. It warns about hosts that did not
+// WriteHosts prints a line for each host that confirmed a decision. It warns about hosts that did not
 // respond, or did not save or apply the decision. Without gossip it prints nothing.
-func writeHosts(s streams, hosts *admin.Hosts, describe func(admin.HostEffect) string) error {
+func WriteHosts(s command.Streams, hosts *admin.Hosts, describe func(admin.HostEffect) string) error {
 	if hosts == nil {
 		return nil
 	}
@@ -40,12 +41,12 @@ func writeHosts(s streams, hosts *admin.Hosts, describe func(admin.HostEffect) s
 		fmt.Fprintf(&warnings, "warning: no response from %s. A host that is down or cut off applies this once it is back; if it still serves clients, run the command there, too.\n",
 			message.OneLine(strings.Join(hosts.Silent, ", ")))
 	}
-	if _, err := io.WriteString(s.out, b.String()); err != nil {
+	if _, err := io.WriteString(s.Out, b.String()); err != nil {
 		return err
 	}
-	_, err := io.WriteString(s.err, warnings.String())
+	_, err := io.WriteString(s.Err, warnings.String())
 	return err
 }
 
-// describeApplied describes the effect of a decision for which there are no counts to report.
-func describeApplied(admin.HostEffect) string { return "applied" }
+// DescribeApplied describes the effect of a decision for which there are no counts to report.
+func DescribeApplied(admin.HostEffect) string { return "applied" }

@@ -1,4 +1,4 @@
-package cli
+package control
 
 import (
 	"errors"
@@ -13,13 +13,13 @@ import (
 
 // This file has the errors of a revocation that is in effect, but has done less than the operator may have meant.
 
-// leftToDo returns an error if somebody whom a revocation may mean is still served.
-func leftToDo(r admin.Revoked, flags string) error {
+// LeftToDo returns an error if somebody whom a revocation may mean is still served.
+func LeftToDo(r admin.Revoked, flags string) error {
 	return errors.Join(servedError(r), similarError(r, flags), omittedError(r, flags), hostErrors(r))
 }
 
-// omitRevoked takes the callers that are revoked by now out of what a revocation has left.
-func omitRevoked(r *admin.Revoked, clients []admin.ClientStatus) {
+// OmitRevoked takes the callers that are revoked by now out of what a revocation has left.
+func OmitRevoked(r *admin.Revoked, clients []admin.ClientStatus) {
 	revoked := func(name string) bool {
 		return slices.ContainsFunc(clients, func(c admin.ClientStatus) bool { return c.Revoked && c.Name == name })
 	}
@@ -83,7 +83,8 @@ func hostErrors(r admin.Revoked) error {
 	return errors.Join(failures...)
 }
 
-func unsavedError(r admin.Revoked) error {
+// UnsavedError returns an error if a revocation was not saved, and otherwise nil.
+func UnsavedError(r admin.Revoked) error {
 	if !r.Unsaved {
 		return nil
 	}
@@ -91,8 +92,9 @@ func unsavedError(r admin.Revoked) error {
 		"Restart it with one, and then pass kuberelay revoke each name that is listed above")
 }
 
-func ignoredCutoffError(r admin.Revoked) error {
-	hosts := outdatedHosts(r)
+// IgnoredCutoffError returns an error if a host has ignored the cutoff of a revocation, and otherwise nil.
+func IgnoredCutoffError(r admin.Revoked) error {
+	hosts := OutdatedHosts(r)
 	if _, isCutoff := revocable.CutoffOf(revocable.Name(r.Client)); !isCutoff || hosts == "" {
 		return nil
 	}

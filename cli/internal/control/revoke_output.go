@@ -1,4 +1,4 @@
-package cli
+package control
 
 import (
 	"fmt"
@@ -7,24 +7,25 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// writeRevocation reports the effect of one revocation. typed is the name or token that the operator has given.
-func writeRevocation(s streams, typed string, done admin.Revoked) error {
-	text := tokenOwnerNote(typed, done.Client) + describeRevocation(done) + otherNamesNote(done.Also)
-	if _, err := fmt.Fprintln(s.out, text); err != nil {
+// WriteRevocation reports the effect of one revocation. typed is the name or token that the operator has given.
+func WriteRevocation(s command.Streams, typed string, done admin.Revoked) error {
+	text := tokenOwnerNote(typed, done.Client) + describeRevocation(done) + OtherNamesNote(done.Also)
+	if _, err := fmt.Fprintln(s.Out, text); err != nil {
 		return err
 	}
-	err := writeHosts(s, done.Hosts, describeHostEnded)
-	fmt.Fprint(s.out, describeEndedSessions(done), describeUID(done))
-	fmt.Fprint(s.err, describeUnshared(done), describeOutdated(done))
+	err := WriteHosts(s, done.Hosts, DescribeHostEnded)
+	fmt.Fprint(s.Out, DescribeEndedSessions(done), describeUID(done))
+	fmt.Fprint(s.Err, DescribeUnshared(done), DescribeOutdated(done))
 	return err
 }
 
-// describeRemaining gives the command that lifts each revocation that still applies after a lift.
-func describeRemaining(l admin.Lifted, flags string) string {
+// DescribeRemaining gives the command that lifts each revocation that still applies after a lift.
+func DescribeRemaining(l admin.Lifted, flags string) string {
 	if l.Remaining == "" {
 		return ""
 	}
@@ -36,8 +37,8 @@ func describeRemaining(l admin.Lifted, flags string) string {
 	return b.String()
 }
 
-// otherNamesNote returns a sentence that lists a user's other names, or "" if there are none.
-func otherNamesNote(names string) string {
+// OtherNamesNote returns a sentence that lists a user's other names, or "" if there are none.
+func OtherNamesNote(names string) string {
 	if names == "" {
 		return ""
 	}
@@ -65,29 +66,29 @@ func describeRevocation(r admin.Revoked) string {
 	if !r.Until.IsZero() {
 		until = "until " + r.Until.Local().Format(time.RFC3339)
 	}
-	open := "; " + describeEndedRequests(r.Cut)
+	open := "; " + DescribeEndedRequests(r.Cut)
 	where := ""
 	if r.Hosts != nil {
 		open = ""
 		where = " on these hosts"
 	}
-	text := fmt.Sprintf("%s is refused %s%s.", displayName(r.Client), until, open)
+	text := fmt.Sprintf("%s is refused %s%s.", DisplayName(r.Client), until, open)
 	if r.Unseen {
 		text += " Nobody of that name has called lately" + where + ": kuberelay status lists those who have."
 	}
 	return text
 }
 
-// describeEndedSessions lists the containers in which a revoked client's processes may still run.
+// DescribeEndedSessions lists the containers in which a revoked client's processes may still run.
 // Other hosts report only how many requests they ended.
-func describeEndedSessions(r admin.Revoked) string {
+func DescribeEndedSessions(r admin.Revoked) string {
 	var b strings.Builder
 	if r.Ended != nil {
 		b.WriteString("Exec sessions were disconnected from:\n")
 		for _, sh := range r.Ended.Shells {
-			fmt.Fprintf(&b, "  %s\n", describeContainer(sh.Cluster, sh.Namespace, sh.Pod, sh.Container))
+			fmt.Fprintf(&b, "  %s\n", DescribeContainer(sh.Cluster, sh.Namespace, sh.Pod, sh.Container))
 		}
-		b.WriteString(leftoverProcessesNote + "\n")
+		b.WriteString(LeftoverProcessesNote + "\n")
 	}
 	elsewhere := -r.Cut
 	if r.Hosts != nil {
@@ -101,8 +102,8 @@ func describeEndedSessions(r admin.Revoked) string {
 	return b.String()
 }
 
-// describeNamesakes gives the command that revokes each namesake of a revoked client.
-func describeNamesakes(r admin.Revoked, flags string) string {
+// DescribeNamesakes gives the command that revokes each namesake of a revoked client.
+func DescribeNamesakes(r admin.Revoked, flags string) string {
 	if r.Namesakes == "" {
 		return ""
 	}
@@ -132,8 +133,8 @@ func describeUID(r admin.Revoked) string {
 		"On another host, revoke the name, because the number may be somebody else's there.\n", r.Client, user)
 }
 
-// outdatedHosts lists the hosts that have applied a revocation by the rules of v0.15.0 or earlier; "" if none has.
-func outdatedHosts(r admin.Revoked) string {
+// OutdatedHosts lists the hosts that have applied a revocation by the rules of v0.15.0 or earlier; "" if none has.
+func OutdatedHosts(r admin.Revoked) string {
 	var names []string
 	if !r.FollowsPeople {
 		names = append(names, "this host")
@@ -148,8 +149,8 @@ func outdatedHosts(r admin.Revoked) string {
 	return strings.Join(names, ", ")
 }
 
-// describeOutdated warns of what a revocation misses on those hosts.
-func describeOutdated(r admin.Revoked) string {
+// DescribeOutdated warns of what a revocation misses on those hosts.
+func DescribeOutdated(r admin.Revoked) string {
 	var effect string
 	switch revocable.Name(r.Client).Kind() {
 	case revocable.UID:
@@ -157,15 +158,15 @@ func describeOutdated(r admin.Revoked) string {
 	case revocable.Client, revocable.Person:
 		effect = "does not follow the revocation to another spelling, a changed address or a renamed group"
 	}
-	hosts := outdatedHosts(r)
+	hosts := OutdatedHosts(r)
 	if hosts == "" || effect == "" {
 		return ""
 	}
 	return fmt.Sprintf("warning: kuberelay on %s is v0.15.0 or earlier, and %s. Upgrade and restart it.\n", hosts, effect)
 }
 
-// describeUnshared warns of a record that is too long for gossip.
-func describeUnshared(r admin.Revoked) string {
+// DescribeUnshared warns of a record that is too long for gossip.
+func DescribeUnshared(r admin.Revoked) string {
 	if r.Unshared == 0 {
 		return ""
 	}
@@ -174,10 +175,11 @@ func describeUnshared(r admin.Revoked) string {
 		message.Count(r.Unshared, "recorded credential"))
 }
 
-func describeHostEnded(h admin.HostEffect) string { return describeEndedRequests(h.Ended) }
+// DescribeHostEnded says how many requests a host has ended.
+func DescribeHostEnded(h admin.HostEffect) string { return DescribeEndedRequests(h.Ended) }
 
-// describeEndedRequests says what a revocation has ended on one host.
-func describeEndedRequests(n int) string {
+// DescribeEndedRequests says what a revocation has ended on one host.
+func DescribeEndedRequests(n int) string {
 	switch n {
 	case 0:
 		return "it had nothing open"
@@ -187,8 +189,8 @@ func describeEndedRequests(n int) string {
 	return fmt.Sprintf("%d open requests and streams were ended", n)
 }
 
-// displayName returns how messages refer to a client, a person or a client credential.
-func displayName(name string) string {
+// DisplayName returns how messages refer to a client, a person or a client credential.
+func DisplayName(name string) string {
 	if revocable.Name(name).IsCredential() {
 		return name
 	}

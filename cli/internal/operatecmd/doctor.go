@@ -1,4 +1,4 @@
-package cli
+package operatecmd
 
 import (
 	"cmp"
@@ -14,7 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/kuberelay/kuberelay/cli/internal/logging"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
@@ -42,7 +44,7 @@ and Kubernetes user that the token maps to, or why the token is rejected.
 
 Without a configuration file, it checks the cluster in your kubeconfig as
 "kuberelay proxy" would use it, including all known kuberelay hosts. This is the
-default if ` + defaultConfig + ` does not exist, or if you pass a
+default if ` + configfile.Default + ` does not exist, or if you pass a
 connection option.
 
 The command changes nothing and prints no credentials, but it does run
@@ -56,13 +58,14 @@ type doctorFlags struct {
 	tokenFile    string
 	timeout      time.Duration
 	proxy        config.ProxyFlags
-	conn         connection
+	conn         connection.Flags
 	withoutFile  pflag.FlagSet    // the flags that select a kubeconfig's cluster in place of a configuration file
 	notes        []doctor.Finding // come before the other findings
 	contextName  string           // the examined context; "" with a configuration file
 }
 
-func newDoctor(s streams) *cobra.Command {
+// NewDoctor returns the command kuberelay doctor.
+func NewDoctor(s command.Streams) *cobra.Command {
 	f := &doctorFlags{proxy: config.DefaultProxyFlags()}
 	cmd := &cobra.Command{
 		Use:   "doctor [--config=FILE [--token-file=FILE] | --kubeconfig=FILE …] [-o json]",
@@ -78,44 +81,44 @@ COMMAND --token-file=- < relay.token
 COMMAND --context=prod --servers=https://10.0.0.12:6443`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return f.run(cmd, s) },
 	}
-	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
-		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
+	command.AddGroup(cmd, "Options", func(fs *pflag.FlagSet) {
+		fs.StringVar(&f.file, "config", configfile.Default, "Path to the configuration file.")
 		fs.StringVar(&f.tokenFile, "token-file", "",
 			"Path to a file that contains the token to check, or - for standard input.")
 		fs.StringVarP(&f.output, "output", "o", "table", "Output format. One of (table|json).")
 		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout for each network operation.")
 	})
-	addGroup(cmd, "Upstream Options, without a configuration file", func(fs *pflag.FlagSet) {
+	command.AddGroup(cmd, "Upstream Options, without a configuration file", func(fs *pflag.FlagSet) {
 		all := pflag.NewFlagSet("", pflag.ContinueOnError)
-		addUpstreamFlags(all, &f.proxy)
+		connection.AddUpstreamFlags(all, &f.proxy)
 		fs.AddFlag(all.Lookup("servers"))
 		fs.AddFlag(all.Lookup("discover-servers"))
 		f.withoutFile.AddFlagSet(fs)
 	})
-	addGroup(cmd, "Connection Options, without a configuration file", func(fs *pflag.FlagSet) {
-		f.conn.addFlags(fs, cmd.Flags())
+	command.AddGroup(cmd, "Connection Options, without a configuration file", func(fs *pflag.FlagSet) {
+		f.conn.AddFlags(fs, cmd.Flags())
 		f.withoutFile.AddFlagSet(fs)
 	})
-	complete(cmd, "output", "table", "json")
-	complete(cmd, "timeout")
-	complete(cmd, "servers")
+	command.Complete(cmd, "output", "table", "json")
+	command.Complete(cmd, "timeout")
+	command.Complete(cmd, "servers")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
-	completeKubeconfigNames(cmd, &f.conn)
+	connection.CompleteKubeconfigNames(cmd, &f.conn)
 	return cmd
 }
 
-func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
+func (f *doctorFlags) run(cmd *cobra.Command, s command.Streams) error {
 	if f.output != "table" && f.output != "json" {
-		return newUsageError(cmd, fmt.Errorf("--output %q: want table or json", f.output))
+		return command.NewUsageError(cmd, fmt.Errorf("--output %q: want table or json", f.output))
 	}
 	if f.timeout <= 0 {
-		return newUsageError(cmd, fmt.Errorf("--timeout %v: want more than zero", f.timeout))
+		return command.NewUsageError(cmd, fmt.Errorf("--timeout %v: want more than zero", f.timeout))
 	}
 	o, err := f.options(cmd)
-	if _, usage := errors.AsType[*usageError](err); usage {
+	if _, usage := errors.AsType[*command.UsageError](err); usage {
 		return err
 	}
 	if err != nil { // in the kubeconfig, or in the flags about it
@@ -134,14 +137,14 @@ func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 	}
 	if err := daemonuser.NeedsRoot(o.File); err != nil {
 		return f.report(s, []doctor.Finding{{Of: "this host", Check: "permissions", Verdict: doctor.Failed, Text: err.Error(),
-			Do: "run sudo kuberelay doctor" + configFlag(o.File) + "; to check your own context instead, use --context=NAME"}})
+			Do: "run sudo kuberelay doctor" + configfile.Flag(o.File) + "; to check your own context instead, use --context=NAME"}})
 	}
-	restore, err := logErrorsOnly(s)
+	restore, err := command.LogErrorsOnly(s)
 	if err != nil {
 		return err
 	}
 	defer restore()
-	ctx, stop := untilSignal(cmd.Context())
+	ctx, stop := command.UntilSignal(cmd.Context())
 	defer stop()
 	var as *daemonuser.User
 	if o.File != "" {
@@ -151,25 +154,15 @@ func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 	if err := as.Do(func() error { found = examine(ctx, o); return nil }); err != nil {
 		return err
 	}
-	if ended(ctx) {
+	if command.Ended(ctx) {
 		return errors.New("interrupted")
 	}
 	return f.report(s, found)
 }
 
-// logErrorsOnly limits client-go's logging to errors until restore is called, so that it does not
-// clutter the command's output.
-func logErrorsOnly(s streams) (restore func(), err error) {
-	log, _, err := logging.New(s.err, config.LevelError, config.FormatAuto)
-	if err != nil {
-		return nil, err
-	}
-	return logging.CaptureLibraries(log)
-}
-
 // options selects what to check.
 func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
-	o := doctor.Options{File: f.file, Version: version(), Timeout: f.timeout}
+	o := doctor.Options{File: f.file, Version: command.Version(), Timeout: f.timeout}
 	connects := false
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if f.withoutFile.Lookup(flag.Name) != nil {
@@ -179,26 +172,26 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 	_, err := os.Stat(f.file)
 	switch chosen := cmd.Flags().Changed("config") || cmd.Flags().Changed("token-file"); {
 	case chosen && connects:
-		return o, newUsageError(cmd, errors.New("--config cannot be combined with connection options, nor can --token-file: the configuration names its own kubeconfigs"))
+		return o, command.NewUsageError(cmd, errors.New("--config cannot be combined with connection options, nor can --token-file: the configuration names its own kubeconfigs"))
 	case chosen, !connects && !errors.Is(err, os.ErrNotExist):
 		return o, nil
 	}
 	o.File = ""
-	o.CacheDirectory = cacheDirectory()
+	o.CacheDirectory = connection.CacheDirectory()
 	// Check the original context, because going through autostart's proxy would hide the cause of a problem.
-	if k, err := f.conn.loader().Load(); err == nil {
-		name := cmp.Or(f.conn.overrides.CurrentContext, k.CurrentContext)
+	if k, err := f.conn.Loader().Load(); err == nil {
+		name := cmp.Or(f.conn.Overrides.CurrentContext, k.CurrentContext)
 		original := autostart.Original(k, name)
 		f.contextName = original
 		if original != name {
-			f.conn.overrides.CurrentContext = original
+			f.conn.Overrides.CurrentContext = original
 			f.notes = []doctor.Finding{{Of: "context " + name, Check: "autostart", Verdict: doctor.OK,
 				Text: fmt.Sprintf("goes through kuberelay proxy to the context %q, which is examined here", original)}}
 		}
 	}
-	f.conn.promoteServer(f.proxy.Servers)
-	o.Config, _, err = f.proxy.Configuration(config.Connection{Load: f.conn.load, Files: f.conn.files, Hosts: f.conn.hosts})
-	o.Fallback = f.conn.fallback()
+	f.conn.PromoteServer(f.proxy.Servers)
+	o.Config, _, err = f.proxy.Configuration(config.Connection{Load: f.conn.Load, Files: f.conn.Files, Hosts: f.conn.Hosts})
+	o.Fallback = f.conn.Fallback()
 	return o, err
 }
 
@@ -216,7 +209,7 @@ func withContextName(found []doctor.Finding, name string) []doctor.Finding {
 }
 
 // report prints the findings. It returns an error if a check has failed.
-func (f *doctorFlags) report(s streams, found []doctor.Finding) error {
+func (f *doctorFlags) report(s command.Streams, found []doctor.Finding) error {
 	found = slices.Concat(f.notes, found)
 	failed := 0
 	for _, one := range found {
@@ -226,12 +219,12 @@ func (f *doctorFlags) report(s streams, found []doctor.Finding) error {
 	}
 	var err error
 	if f.output == "json" {
-		e := json.NewEncoder(s.out)
+		e := json.NewEncoder(s.Out)
 		e.SetIndent("", "  ")
 		e.SetEscapeHTML(false)
 		err = e.Encode(map[string]any{"ok": failed == 0, "findings": append([]doctor.Finding{}, found...)})
 	} else {
-		_, err = s.out.WriteString(findingsTable(withContextName(found, f.contextName)))
+		_, err = s.Out.WriteString(findingsTable(withContextName(found, f.contextName)))
 	}
 	if err == nil && failed > 0 {
 		err = fmt.Errorf("%s of %d failed", message.Count(failed, "check"), len(found))

@@ -1,4 +1,4 @@
-package cli
+package operatecmd
 
 import (
 	"context"
@@ -9,11 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-func newDrain(s streams) *cobra.Command {
+// NewDrain returns the command kuberelay drain.
+func NewDrain(s command.Streams) *cobra.Command {
 	return drainCommand(s, &cobra.Command{
 		Use:   "drain CLUSTER UPSTREAM",
 		Short: "Take an API server out of load balancing for maintenance",
@@ -33,7 +36,8 @@ COMMAND prod 10.0.0.11:6443`,
 	}, (*admin.Client).Drain, describeDrain, describeDrainOnHost)
 }
 
-func newUndrain(s streams) *cobra.Command {
+// NewUndrain returns the command kuberelay undrain.
+func NewUndrain(s command.Streams) *cobra.Command {
 	return drainCommand(s, &cobra.Command{
 		Use:   "undrain CLUSTER UPSTREAM",
 		Short: "Return a drained API server to load balancing",
@@ -41,7 +45,7 @@ func newUndrain(s streams) *cobra.Command {
 It does not matter on which host you ran "kuberelay drain".`,
 		Example: `# Use 10.0.0.11 again after its upgrade
 COMMAND prod 10.0.0.11:6443`,
-	}, (*admin.Client).Undrain, describeUndrain, describeApplied)
+	}, (*admin.Client).Undrain, describeUndrain, control.DescribeApplied)
 }
 
 // describeDrain describes the effect of a drain.
@@ -71,14 +75,14 @@ func describeUndrain(e admin.DrainEffect) string {
 
 // drainCommand adds what drain and undrain have in common.
 func drainCommand(
-	s streams, cmd *cobra.Command, change func(*admin.Client, context.Context, string, string) (admin.DrainEffect, error),
+	s command.Streams, cmd *cobra.Command, change func(*admin.Client, context.Context, string, string) (admin.DrainEffect, error),
 	describe func(admin.DrainEffect) string, describeHost func(admin.HostEffect) string,
 ) *cobra.Command {
-	var c control
-	cmd.Args = exactly("CLUSTER", "UPSTREAM")
+	var c control.Flags
+	cmd.Args = command.Exactly("CLUSTER", "UPSTREAM")
 	cmd.DisableFlagsInUseLine = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+		return c.Do(cmd, func(ctx context.Context, client *admin.Client) error {
 			server := args[1]
 			if u, err := url.Parse(server); err == nil && u.Host != "" { // also accept the server's URL
 				server = upstream.HostPort(u)
@@ -87,25 +91,25 @@ func drainCommand(
 			if err != nil {
 				return err
 			}
-			out := s.out
+			out := s.Out
 			level := ""
 			if effect.StillUsed {
-				out = s.err
+				out = s.Err
 				level = "warning: "
 			}
 			if _, err := fmt.Fprintf(out, "%s%s of cluster %s %s.\n", level, server, args[0], describe(effect)); err != nil {
 				return err
 			}
-			err = writeHosts(s, effect.Hosts, describeHost)
+			err = control.WriteHosts(s, effect.Hosts, describeHost)
 			status, _ := client.Status(ctx) // the change has succeeded in any case
-			writeOutcome(s, otherAddressWarnings(status, args[0], server), "")
+			command.WriteOutcome(s, otherAddressWarnings(status, args[0], server), "")
 			return err
 		})
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-		return c.suggest(cmd, func(st admin.Status) []string { return drainable(st, args) })
+		return c.Suggest(cmd, func(st admin.Status) []string { return drainable(st, args) })
 	}
-	c.addFlags(cmd.Flags())
+	c.AddFlags(cmd.Flags())
 	return cmd
 }
 

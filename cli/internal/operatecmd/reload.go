@@ -1,4 +1,4 @@
-package cli
+package operatecmd
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
@@ -17,8 +19,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-func newReload(s streams) *cobra.Command {
-	var c control
+// NewReload returns the command kuberelay reload.
+func NewReload(s command.Streams) *cobra.Command {
+	var c control.Flags
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "reload [--force]",
@@ -42,9 +45,9 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 		Example:               "# Check the file first\nkuberelay check && COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+			return c.Do(cmd, func(ctx context.Context, client *admin.Client) error {
 				changed, last, err := client.ReloadWithLastChange(ctx, force)
 				if err != nil {
 					return err
@@ -53,17 +56,17 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 				if slices.ContainsFunc(slices.Concat(changed, last.Changed), configdiff.AddsClient) {
 					text += "\n" + rolesHint
 				}
-				_, err = fmt.Fprintln(s.out, text)
+				_, err = fmt.Fprintln(s.Out, text)
 				status, _ := client.Status(ctx) // the reload has succeeded in any case
 				for _, warning := range slices.Concat(unsafeSettings(status.Config), absentUsers(status.Config), driftWarnings(status, time.Now())) {
-					fmt.Fprintln(s.err, "warning: "+message.OneLine(warning))
+					fmt.Fprintln(s.Err, "warning: "+message.OneLine(warning))
 				}
 				return err
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "If true, use new gossip keys even if a peer lacks them.")
-	c.addFlags(cmd.Flags())
+	c.AddFlags(cmd.Flags())
 	return cmd
 }
 
@@ -124,5 +127,5 @@ func reloadText(changed []string, last admin.Change, now time.Time) string {
 		text = "Reloaded; the files were in effect already, so nothing changed now."
 	}
 	return fmt.Sprintf("%s\nThe last change was loaded %s ago, at %s:%s",
-		text, age(last.At, now), last.At.UTC().Format(time.RFC3339), list(last.Changed))
+		text, command.Age(last.At, now), last.At.UTC().Format(time.RFC3339), list(last.Changed))
 }

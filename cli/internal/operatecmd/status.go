@@ -1,8 +1,7 @@
-package cli
+package operatecmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,16 +11,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
-	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
 // watchInterval is the refresh interval of status --watch.
 const watchInterval = 2 * time.Second
 
-func newStatus(s streams) *cobra.Command {
-	var c control
+// NewStatus returns the command kuberelay status.
+func NewStatus(s command.Streams) *cobra.Command {
+	var c control.Flags
 	var address, output string
 	var watch, strict bool
 	cmd := &cobra.Command{
@@ -59,10 +60,10 @@ COMMAND --admin-address=127.0.0.1:9801
 COMMAND --watch`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if output != "table" && output != "wide" && output != "json" {
-				return newUsageError(cmd, fmt.Errorf("--output %q: want table, wide or json", output))
+				return command.NewUsageError(cmd, fmt.Errorf("--output %q: want table, wide or json", output))
 			}
 			client, err := statusClient(cmd, &c, address)
 			if err != nil {
@@ -71,21 +72,21 @@ COMMAND --watch`,
 			defer client.Close()
 			ask := func(ctx context.Context) (admin.Status, error) {
 				status, err := client.Status(ctx)
-				return status, withSocketHint(err)
+				return status, control.WithSocketHint(err)
 			}
 			v := viewer{
-				ask: ask, out: s.out, merged: s.merged(), wide: output == "wide", json: output == "json", strict: strict, now: time.Now,
+				ask: ask, out: s.Out, merged: s.Merged(), wide: output == "wide", json: output == "json", strict: strict, now: time.Now,
 			}
 			if !watch {
 				return v.show(cmd.Context())
 			}
-			ctx, stop := untilSignal(cmd.Context())
+			ctx, stop := command.UntilSignal(cmd.Context())
 			defer stop()
 			tick := time.NewTicker(watchInterval)
 			defer tick.Stop()
-			if v.screen = terminalScreen(s.out); v.screen != nil && !v.json {
-				v.screen.open()
-				defer v.screen.close()
+			if v.screen = command.TerminalScreen(s.Out); v.screen != nil && !v.json {
+				v.screen.Open()
+				defer v.screen.Close()
 			}
 			return v.watch(ctx, tick.C)
 		},
@@ -98,32 +99,32 @@ COMMAND --watch`,
 			"differences between hosts, or a host that is drained or has no live peers.")
 	cmd.Flags().StringVar(&address, "admin", "", "HOST:PORT of the process's admin server, instead of a control socket.")
 	cmd.Flags().StringVar(&address, "admin-address", "", "Same as --admin.")
-	complete(cmd, "output", "table", "wide", "json")
-	complete(cmd, "admin")
-	complete(cmd, "admin-address")
-	c.addFlags(cmd.Flags())
+	command.Complete(cmd, "output", "table", "wide", "json")
+	command.Complete(cmd, "admin")
+	command.Complete(cmd, "admin-address")
+	c.AddFlags(cmd.Flags())
 	return cmd
 }
 
 // statusClient returns a client for an address, if there is one, or else for the control
 // socket. A configuration without a control socket may have an address.
-func statusClient(cmd *cobra.Command, c *control, address string) (*admin.Client, error) {
+func statusClient(cmd *cobra.Command, c *control.Flags, address string) (*admin.Client, error) {
 	if address == "" {
-		client, err := c.client(cmd)
-		if missing, ok := errors.AsType[noControlSocketError](err); ok && missing.address != "" {
-			if strings.HasPrefix(missing.address, ":") {
-				missing.address = "127.0.0.1" + missing.address
+		client, err := c.Client(cmd)
+		if missing, ok := errors.AsType[control.NoSocketError](err); ok && missing.Address != "" {
+			if strings.HasPrefix(missing.Address, ":") {
+				missing.Address = "127.0.0.1" + missing.Address
 			}
-			return admin.NewAddressClient(missing.address)
+			return admin.NewAddressClient(missing.Address)
 		}
 		return client, err
 	}
-	if c.config != "" || cmd.Flags().Changed("control-socket") {
-		return nil, newUsageError(cmd, errors.New("--admin cannot be combined with --config or --control-socket"))
+	if c.Config != "" || cmd.Flags().Changed("control-socket") {
+		return nil, command.NewUsageError(cmd, errors.New("--admin cannot be combined with --config or --control-socket"))
 	}
 	client, err := admin.NewAddressClient(address)
 	if err != nil {
-		return nil, newUsageError(cmd, fmt.Errorf("--admin: %w", err))
+		return nil, command.NewUsageError(cmd, fmt.Errorf("--admin: %w", err))
 	}
 	return client, nil
 }
@@ -136,7 +137,7 @@ type viewer struct {
 	wide   bool
 	json   bool
 	strict bool
-	screen *screen // nil: each status is appended to out
+	screen *command.Screen // nil: each status is appended to out
 	now    func() time.Time
 	last   string // the last status shown, without its first line
 }
@@ -160,7 +161,7 @@ func (v *viewer) show(ctx context.Context) error {
 		strictWarning := v.strict && p.Severity == diagnosis.Warning
 		if p.Severity == diagnosis.Error || strictWarning {
 			cause, _, _ := strings.Cut(p.Cause, "\n")
-			errs = append(errs, &degradedError{why: errors.New(brief.Replace(cause))})
+			errs = append(errs, &control.DegradedError{Why: errors.New(brief.Replace(cause))})
 		}
 	}
 	return errors.Join(errs...)
@@ -171,18 +172,9 @@ func (v *viewer) write(s admin.Status) error {
 		s = diagnosis.WithProblems(s, v.now())
 	}
 	if v.json {
-		return writeJSON(v.out, s)
+		return command.WriteJSON(v.out, s)
 	}
 	return v.text(statusTable(s, v.now(), v.wide))
-}
-
-// writeJSON writes v as JSON that is safe for a terminal, because its strings may come from clients.
-func writeJSON(out io.Writer, v any) error {
-	document, err := json.MarshalIndent(v, "", "  ")
-	if err == nil {
-		_, err = out.Write(append(terminal.EscapeJSON(nil, document), '\n'))
-	}
-	return err
 }
 
 // text writes text to the output. On a screen, it adds a header with the current time.
@@ -192,7 +184,7 @@ func (v *viewer) text(text string) error {
 		return err
 	}
 	v.last = text
-	return v.screen.show(fmt.Sprintf("%s, every %v; Ctrl-C ends\n\n%s", v.now().Format(time.TimeOnly), watchInterval, text))
+	return v.screen.Show(fmt.Sprintf("%s, every %v; Ctrl-C ends\n\n%s", v.now().Format(time.TimeOnly), watchInterval, text))
 }
 
 // watch shows the status at each tick until ctx ends. It waits for a process that
@@ -200,7 +192,7 @@ func (v *viewer) text(text string) error {
 func (v *viewer) watch(ctx context.Context, ticks <-chan time.Time) error {
 	for first := true; ; first = false {
 		s, err := v.ask(ctx)
-		if ended(ctx) {
+		if command.Ended(ctx) {
 			return nil
 		}
 		switch {
@@ -222,9 +214,6 @@ func (v *viewer) watch(ctx context.Context, ticks <-chan time.Time) error {
 	}
 }
 
-// ended reports whether the command was interrupted.
-func ended(ctx context.Context) bool { return ctx.Err() != nil }
-
 func (v *viewer) showError(err error) error {
 	if v.json {
 		return nil // only JSON documents are printed
@@ -234,5 +223,5 @@ func (v *viewer) showError(err error) error {
 		_, err = io.WriteString(v.out, text)
 		return err
 	}
-	return v.screen.show(text + "The last known status follows.\n\n" + v.last)
+	return v.screen.Show(text + "The last known status follows.\n\n" + v.last)
 }

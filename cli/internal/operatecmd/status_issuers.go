@@ -1,4 +1,4 @@
-package cli
+package operatecmd
 
 import (
 	"time"
@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
 
 // issuerRows lists the OpenID Connect issuers, and what their state means for tokens.
@@ -22,7 +23,7 @@ func issuerRows(s admin.Status, now time.Time) (rows [][]any) {
 			tokens = "accepted for " + duration.HumanDuration(i.ExpiresAt.Sub(now)) + " more"
 		}
 		if !i.FetchedAt.IsZero() {
-			fetched = age(i.FetchedAt, now) + " ago"
+			fetched = command.Age(i.FetchedAt, now) + " ago"
 		}
 		rows = append(rows, []any{i.URL, tokens, i.Keys, fetched, i.Error})
 	}

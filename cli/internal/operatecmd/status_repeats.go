@@ -1,7 +1,6 @@
-package cli
+package operatecmd
 
 import (
-	"os"
 	"slices"
 	"strings"
 
@@ -34,11 +33,4 @@ func withoutRepeats(s admin.Status, shown string) *strings.Replacer {
 		}
 	}
 	return strings.NewReplacer(pairs...)
-}
-
-// merged reports whether both outputs go to the same terminal, pipe or file.
-func (s streams) merged() bool {
-	out, _ := s.out.Stat()
-	err, _ := s.err.Stat()
-	return os.SameFile(out, err)
 }

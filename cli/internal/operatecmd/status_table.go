@@ -1,17 +1,18 @@
-package cli
+package operatecmd
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
@@ -35,7 +36,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	}
 	b.WriteString("\n")
 	if c := s.Config; c != nil {
-		fmt.Fprintf(&b, "configuration %s, loaded %s ago\n", message.OneLine(c.File), age(c.LoadedAt, now))
+		fmt.Fprintf(&b, "configuration %s, loaded %s ago\n", message.OneLine(c.File), command.Age(c.LoadedAt, now))
 	}
 	writeRecording(&b, s.Recording)
 	if s.Redacted {
@@ -46,10 +47,10 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 			fmt.Fprintf(&b, "Requests for cluster %s are failing: %s.\n", message.OneLine(c.Name), message.OneLine(c.Outage))
 		}
 	}
-	writeProblems(&b, diagnosis.Problems(s, now), wide)
+	control.WriteProblems(&b, diagnosis.Problems(s, now), wide)
 	summary := b.String()
 	b.Reset()
-	writeTable(&b, upstreamHeading(s), upstreamRows(s, now))
+	command.WriteTable(&b, upstreamHeading(s), upstreamRows(s, now))
 	for _, c := range s.Clusters {
 		if c.Failover != "" && c.Outage == "" { // it would speak of the next outage
 			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
@@ -62,81 +63,36 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 				message.OneLine(c.Name), message.OneLine(c.APIVersion))
 		}
 	}
-	writeTable(&b, "LISTENER\tADDRESS\tMODE\tCLUSTER\tTLS\tIDENTIFY", listenerRows(s))
+	command.WriteTable(&b, "LISTENER\tADDRESS\tMODE\tCLUSTER\tTLS\tIDENTIFY", listenerRows(s))
 	if wide {
-		writeTable(&b, "LISTENER\tHOST\tADVERTISE-URL", advertisedRows(s))
+		command.WriteTable(&b, "LISTENER\tHOST\tADVERTISE-URL", advertisedRows(s))
 	}
-	writeTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
-	writeTable(&b, "REVOKED\tCOVERS", summarized(coverRows(s), "credentials are recorded", wide))
-	writeTable(&b, "SHELL\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", sessionRows(s, now, wide))
-	writeTable(&b, grantHeading, summarized(grantRows(allGrants(s), now), "access requests", wide))
+	command.WriteTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
+	command.WriteTable(&b, "REVOKED\tCOVERS", summarized(coverRows(s), "credentials are recorded", wide))
+	command.WriteTable(&b, "SHELL\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", sessionRows(s, now, wide))
+	command.WriteTable(&b, control.GrantHeading, summarized(control.GrantRows(control.AllGrants(s), now), "access requests", wide))
 	if wide {
-		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP\tADDRESS\tADMIN\tKEYS\tIN-FLIGHT\tSTREAMS",
+		command.WriteTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP\tADDRESS\tADMIN\tKEYS\tIN-FLIGHT\tSTREAMS",
 			widePeerRows(s, now))
-		writeTable(&b, "CLUSTER\tUPSTREAM\tOBSERVER\tSTATE\tSINCE", observationRows(s, now))
+		command.WriteTable(&b, "CLUSTER\tUPSTREAM\tOBSERVER\tSTATE\tSINCE", observationRows(s, now))
 	} else {
-		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP", peerRows(s, now))
+		command.WriteTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP", peerRows(s, now))
 	}
-	writeTable(&b, "CREDENTIAL\tEXPIRES\tERROR", credentialRows(s, now))
-	writeTable(&b, "CERTIFICATE\tOF\tEXPIRES\tRENEW", certificateRows(s, now))
-	writeTable(&b, "CLIENT\tDUE FOR RENEWAL\tEXPIRES", summarized(expiringRows(s, now), "are due", wide))
-	writeTable(&b, "ISSUER\tTOKENS\tKEYS\tFETCHED\tERROR", issuerRows(s, now))
-	writeTable(&b, "AGO\tEVENT\tOF\tWHAT", eventRows(s, now))
+	command.WriteTable(&b, "CREDENTIAL\tEXPIRES\tERROR", credentialRows(s, now))
+	command.WriteTable(&b, "CERTIFICATE\tOF\tEXPIRES\tRENEW", certificateRows(s, now))
+	command.WriteTable(&b, "CLIENT\tDUE FOR RENEWAL\tEXPIRES", summarized(expiringRows(s, now), "are due", wide))
+	command.WriteTable(&b, "ISSUER\tTOKENS\tKEYS\tFETCHED\tERROR", issuerRows(s, now))
+	command.WriteTable(&b, "AGO\tEVENT\tOF\tWHAT", eventRows(s, now))
 	return summary + withoutRepeats(s, summary).Replace(b.String())
 }
 
-// writeProblems writes each problem, and a remedy after the last of those that share it. Unless all is true, it shortens a long list.
-func writeProblems(b *strings.Builder, problems []diagnosis.Problem, all bool) {
-	for i, p := range problems {
-		if i == 0 {
-			b.WriteString("\n")
-		} else if i == summaryRows && !all {
-			fmt.Fprintf(b, "(%d problems; -o wide lists the other %d)\n", len(problems), len(problems)-i)
-			return
-		}
-		fmt.Fprintf(b, "%s: %s\n", strings.ToUpper(p.Severity), strings.ReplaceAll(p.Cause, "\n", "\n  "))
-		if next := i + 1; next == len(problems) || next == summaryRows && !all || problems[next].Remedy != p.Remedy {
-			fmt.Fprintf(b, "  → %s\n", p.Remedy)
-		}
-	}
-}
-
-// writeTable writes rows below a heading, or nothing if there are no rows.
-func writeTable(b *strings.Builder, heading string, rows [][]any) {
-	if len(rows) == 0 {
-		return
-	}
-	b.WriteString("\n")
-	var table strings.Builder
-	w := tabwriter.NewWriter(&table, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(w, heading)
-	for _, row := range rows {
-		cells := make([]string, 0, len(row))
-		for _, v := range row {
-			text := message.OneLine(fmt.Sprint(v))
-			if text == "" {
-				text = "-"
-			}
-			cells = append(cells, text)
-		}
-		fmt.Fprintln(w, strings.Join(cells, "\t"))
-	}
-	_ = w.Flush() // a strings.Builder never fails
-	for line := range strings.Lines(table.String()) {
-		b.WriteString(strings.TrimRight(line, " \n") + "\n")
-	}
-}
-
-// summaryRows is how many rows of a long list are shown without -o wide.
-const summaryRows = 20
-
 // summarized replaces the end of a long list with a count, unless all rows are wanted.
 func summarized(rows [][]any, what string, all bool) [][]any {
-	if all || len(rows) <= summaryRows+1 {
+	if all || len(rows) <= command.SummaryRows+1 {
 		return rows
 	}
-	return append(rows[:summaryRows],
-		[]any{fmt.Sprintf("(%d %s; -o wide lists the other %d)", len(rows), what, len(rows)-summaryRows)})
+	return append(rows[:command.SummaryRows],
+		[]any{fmt.Sprintf("(%d %s; -o wide lists the other %d)", len(rows), what, len(rows)-command.SummaryRows)})
 }
 
 func describePolicy(c admin.ClusterStatus) string {
@@ -194,7 +150,7 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 				clients = u.Clients
 			}
 			row := []any{
-				c.Name, u.ID, state, age(u.Since, now), u.Breaker,
+				c.Name, u.ID, state, command.Age(u.Since, now), u.Breaker,
 				u.InFlight, u.Streams, clients, u.Requests, latency(u.Latency),
 			}
 			if withHostLatency {
@@ -293,7 +249,7 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 		case c.Owner != "":
 			revoked += " (of " + c.Owner + ")"
 		}
-		row := []any{c.Name, c.InFlight, c.Watches, c.Upgrades, c.Requests, age(c.LastSeen, now), revoked}
+		row := []any{c.Name, c.InFlight, c.Watches, c.Upgrades, c.Requests, command.Age(c.LastSeen, now), revoked}
 		if c.Revoked {
 			revokedRows = append(revokedRows, row)
 		} else {
@@ -314,26 +270,6 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 	}
 	if rest := s.ClientsTotal - len(s.Clients); rest > 0 { // the status lists a limited number of clients
 		rows = append(rows, []any{fmt.Sprintf("(%d more)", rest)})
-	}
-	return rows
-}
-
-const grantHeading = "REQUEST\tCLIENT\tCLUSTER\tGRANT\tSTATE\tAPPROVED BY\tREASON"
-
-// allGrants returns the pending and active access requests, and then the suspended ones.
-func allGrants(s admin.Status) []admin.GrantStatus { return slices.Concat(s.Grants, s.SuspendedGrants) }
-
-// grantRows lists access requests.
-func grantRows(grants []admin.GrantStatus, now time.Time) (rows [][]any) {
-	for _, g := range grants {
-		state := duration.HumanDuration(max(g.Until.Sub(now), 0)) + " left"
-		switch {
-		case g.Suspended:
-			state = "SUSPENDED, " + state
-		case g.Waits():
-			state = fmt.Sprintf("WAITS, %s, %d of %s", g.For, len(g.ApprovedBy), message.Count(g.Approvals, "approval"))
-		}
-		rows = append(rows, []any{g.Request, g.Client, g.Cluster, g.Policy, state, strings.Join(g.ApprovedBy, ", "), g.Reason})
 	}
 	return rows
 }
@@ -363,7 +299,7 @@ func peerRow(s admin.Status, p admin.PeerStatus, now time.Time) []any {
 			config = "same"
 		}
 	}
-	return []any{p.Name, hostState(p), age(p.LastHeard, now), p.Version, config, p.UDP}
+	return []any{p.Name, control.HostState(p), command.Age(p.LastHeard, now), p.Version, config, p.UDP}
 }
 
 // widePeerRows lists all instances, including this one, with more columns.
@@ -395,7 +331,7 @@ func observationRows(s admin.Status, now time.Time) (rows [][]any) {
 			if o.Breaker != "" && o.Breaker != "closed" {
 				state += ", breaker " + o.Breaker
 			}
-			rows = append(rows, []any{o.Cluster, o.Upstream, p.Name, state, age(o.Since, now)})
+			rows = append(rows, []any{o.Cluster, o.Upstream, p.Name, state, command.Age(o.Since, now)})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b []any) int {
@@ -409,15 +345,7 @@ func eventRows(s admin.Status, now time.Time) (rows [][]any) {
 	const most = 5
 	for _, e := range s.Events[:min(len(s.Events), most)] {
 		of := strings.TrimSpace(strings.Join([]string{e.Cluster, e.Upstream, e.Client}, " "))
-		rows = append(rows, []any{age(e.At, now), e.Kind, of, e.Text})
+		rows = append(rows, []any{command.Age(e.At, now), e.Kind, of, e.Text})
 	}
 	return rows
-}
-
-// age returns how long ago t was, in kubectl's format; "" if t is zero.
-func age(t, now time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return duration.HumanDuration(max(now.Sub(t), 0))
 }

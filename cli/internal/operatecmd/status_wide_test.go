@@ -1,4 +1,4 @@
-package cli
+package operatecmd
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/testing/faultystatus"
 )
 
 const wideTable = `PEER                   STATE   HEARD   VERSION   CONFIG    UDP       ADDRESS         ADMIN           KEYS                IN-FLIGHT   STREAMS
@@ -22,7 +23,7 @@ prod      10.0.0.11:6443   bastion-2   DOWN    5s
 `
 
 func TestWideStatusShowsWhereThePeersAreAndWhatTheySee(t *testing.T) {
-	s := full()
+	s := faultystatus.Full(now)
 	s.Peers[0].Address, s.Peers[0].KeyIDs = "10.1.0.1:7946", []string{"0badcafe"}
 	s.Peers[0].Observations = []admin.ObservationStatus{{Cluster: "prod", Upstream: "10.0.0.11:6443", State: "READY", Since: now.Add(-time.Hour)}}
 	s.Peers[1].Address, s.Peers[1].AdminAddress, s.Peers[1].KeyIDs = "10.1.0.2:7946", "10.1.0.2:9801", []string{"deadbeef", "0badcafe"}
@@ -39,7 +40,7 @@ func TestWideStatusShowsWhereThePeersAreAndWhatTheySee(t *testing.T) {
 }
 
 func TestWideStatusListsClientsThatHaveNotCalledYet(t *testing.T) {
-	s := full()
+	s := faultystatus.Full(now)
 	s.ClientsTotal = len(s.Clients)
 	got := statusTable(s, now, true)
 	if !strings.Contains(got, "\ndave     0 ") || strings.Contains(got, "more") {
@@ -56,7 +57,7 @@ func TestWideStatusListsClientsThatHaveNotCalledYet(t *testing.T) {
 }
 
 func TestStatusSaysThatGossipDoesNotRun(t *testing.T) {
-	s := full()
+	s := faultystatus.Full(now)
 	s.GossipError = "gossip cannot listen on TCP 10.1.0.1:7946:\naddress already in use"
 	want := "\nWARNING: gossip is not running, so this host does not learn of revocations: gossip cannot listen on TCP 10.1.0.1:7946: address already in use\n"
 	if got := statusTable(s, now, false); !strings.Contains(got, want) {

@@ -1,4 +1,4 @@
-package cli
+package process
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
@@ -44,7 +45,7 @@ func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-c
 	// This state survives a panic in the loop: otherwise signals would no longer reach
 	// the process, and it would never exit.
 	var late <-chan time.Time
-	code := exitFailure
+	code := command.ExitFailure
 	begun := e.begun
 	stopSignals := 0
 	var granted time.Duration
@@ -77,7 +78,7 @@ func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-c
 						begin()
 					case 2: // leave a moment for an orderly exit
 						late = time.After(finalLogTimeout)
-						code = interrupted{signal: s}.code()
+						code = command.InterruptedError{Signal: s}.Code()
 					}
 				}
 				select {

@@ -1,4 +1,4 @@
-package cli
+package process
 
 // heapFloor is the size of an allocation that is never touched, so it uses no physical
 // memory. The garbage collector counts it as live heap. Without it, the few MB that

@@ -1,4 +1,4 @@
-package cli
+package process
 
 import (
 	"context"
@@ -6,47 +6,49 @@ import (
 	"os"
 	"runtime"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/cli/internal/logging"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// program is a daemon and the process around it.
-type program struct {
-	config  *config.Configuration
-	options daemon.Options
-	log     *zap.Logger
-	// served is called once all listeners are bound.
-	served func(*daemon.Daemon) error
-	// manager is notified of the process's state.
-	manager serviceManager
-	// reloads makes SIGHUP reload the configuration instead of stopping the process.
-	reloads bool
-	// releaseReloads is the result of [holdReloads]. It is required if reloads is true.
-	releaseReloads func() (arrived bool)
+// Program is a daemon and the process around it.
+type Program struct {
+	Config  *config.Configuration
+	Options daemon.Options
+	Log     *zap.Logger
+	// Served is called once all listeners are bound.
+	Served func(*daemon.Daemon) error
+	// Manager is notified of the process's state.
+	Manager ServiceManager
+	// Reloads makes SIGHUP reload the configuration instead of stopping the process.
+	Reloads bool
+	// ReleaseReloads is the result of [HoldReloads]. It is required if Reloads is true.
+	ReleaseReloads func() (arrived bool)
 
-	daemon atomic.Pointer[daemon.Daemon] // nil until run has built it
+	daemon atomic.Pointer[daemon.Daemon] // nil until Run has built it
 }
 
 // grace returns the grace period, which a reload may have changed. It never blocks.
-func (p *program) grace() time.Duration {
+func (p *Program) grace() time.Duration {
 	if d := p.daemon.Load(); d != nil {
 		return d.GracePeriod()
 	}
-	return p.config.Grace
+	return p.Config.Grace
 }
 
-// openLog makes the log of a command that runs a daemon, and writes the warnings to it. Libraries
+// OpenLog makes the log of a command that runs a daemon, and writes the warnings to it. Libraries
 // write there, too, until restore is called.
-func openLog(
-	s streams, cfg *config.Configuration, warnings []string,
+func OpenLog(
+	s command.Streams, cfg *config.Configuration, warnings []string,
 ) (_ *zap.Logger, _ *zap.AtomicLevel, restore func(), err error) {
-	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
+	log, level, err := logging.New(s.Err, cfg.Log.Level, cfg.Log.Format)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -62,23 +64,23 @@ var (
 	stopGuard  = guard.At("stop")
 )
 
-// run runs a daemon until a signal stops it or it fails. Requests that had to be cut at
+// Run runs a daemon until a signal stops it or it fails. Requests that had to be cut at
 // the end are not a failure.
-func (p *program) run() error {
+func (p *Program) Run() error {
 	defer runtime.KeepAlive(reserveHeap())
-	caught, stop := notify(p.reloads)
+	caught, stop := command.Notify(p.Reloads)
 	defer stop()
 	over := make(chan struct{})
 	defer close(over)
 	end := exitWatchdog{
-		grace: p.grace, log: p.log, exit: os.Exit, begun: make(chan struct{}),
+		grace: p.grace, log: p.Log, exit: os.Exit, begun: make(chan struct{}),
 		ends: func(s os.Signal) bool { return !p.reload(s) },
 	}
 	signals := end.relay(caught, over)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 
-	d, err := daemon.New(p.config, p.options)
+	d, err := daemon.New(p.Config, p.Options)
 	if err != nil {
 		return err
 	}
@@ -89,33 +91,33 @@ func (p *program) run() error {
 	if s := p.await(signals, started); s != nil {
 		cancel()
 		<-started
-		p.log.Info("stopped by a signal before startup finished", zap.Stringer("signal", s))
+		p.Log.Info("stopped by a signal before startup finished", zap.Stringer("signal", s))
 		close(end.begun)
 		return p.end(d, signals)
 	}
-	reloadIsDue := p.reloads && p.releaseReloads()
+	reloadIsDue := p.Reloads && p.ReleaseReloads()
 	if err == nil {
-		err = p.served(d)
+		err = p.Served(d)
 	}
 	if err != nil {
 		close(end.begun)
 		cancel()
 		return errors.Join(err, d.Stop(ctx))
 	}
-	p.manager.ready(d)
+	p.Manager.ready(d)
 	reload := func() { _, _ = d.Reload(ctx) } // the daemon logs the error
 	if reloadIsDue {
-		p.manager.reload(reload)
+		p.Manager.reload(reload)
 	}
 	for {
 		select {
 		case err = <-d.Failed():
 		case s := <-signals:
 			if p.reload(s) {
-				p.manager.reload(reload)
+				p.Manager.reload(reload)
 				continue
 			}
-			p.log.Info("shutting down: requests in flight may finish; a second signal cuts them off",
+			p.Log.Info("shutting down: requests in flight may finish; a second signal cuts them off",
 				zap.Stringer("signal", s), zap.Duration("grace", p.grace()))
 		}
 		close(end.begun)
@@ -124,7 +126,7 @@ func (p *program) run() error {
 }
 
 // await returns nil when startup has finished, or a stop signal that arrives before that.
-func (p *program) await(signals <-chan os.Signal, started <-chan struct{}) os.Signal {
+func (p *Program) await(signals <-chan os.Signal, started <-chan struct{}) os.Signal {
 	for {
 		select {
 		case <-started:
@@ -138,9 +140,9 @@ func (p *program) await(signals <-chan os.Signal, started <-chan struct{}) os.Si
 }
 
 // end stops the daemon within the grace period, or returns at the next signal.
-func (p *program) end(d *daemon.Daemon, signals <-chan os.Signal) error {
+func (p *Program) end(d *daemon.Daemon, signals <-chan os.Signal) error {
 	period := p.grace()
-	p.manager.stopping(period)
+	p.Manager.stopping(period)
 	grace, cancel := context.WithTimeout(context.Background(), period)
 	defer cancel()
 	stopped := make(chan error, 1)
@@ -150,13 +152,16 @@ func (p *program) end(d *daemon.Daemon, signals <-chan os.Signal) error {
 		select {
 		case err := <-stopped:
 			if err != nil {
-				p.log.Warn("the grace period ended while requests were in flight", zap.Error(err))
+				p.Log.Warn("the grace period ended while requests were in flight", zap.Error(err))
 			}
 			return nil
 		case s := <-signals:
 			if !p.reload(s) {
-				return interrupted{signal: s}
+				return command.InterruptedError{Signal: s}
 			}
 		}
 	}
 }
+
+// reload reports whether a signal reloads the configuration. Any other stops the program.
+func (p *Program) reload(s os.Signal) bool { return p.Reloads && s == syscall.SIGHUP }

@@ -1,4 +1,4 @@
-package cli
+package process
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	sdnotify "github.com/kuberelay/kuberelay/cli/internal/sdnotify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
@@ -20,11 +21,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// serviceManager notifies systemd of the process's state, if systemd has started it.
+// ServiceManager notifies systemd of the process's state, if systemd has started it.
 // Failing to notify is not fatal.
-type serviceManager struct {
-	to           *sdnotify.Manager // nil: there is none
-	log          *zap.Logger
+type ServiceManager struct {
+	To           *sdnotify.Manager // nil: there is none
+	Log          *zap.Logger
 	stop         context.CancelFunc // ends the repeated notifications
 	restoreAbort func()             // undoes abortQuietly; nil unless that is in effect
 }
@@ -35,62 +36,63 @@ var (
 )
 
 // ready reports that all listeners are bound, and from then on the daemon's health.
-func (m *serviceManager) ready(d *daemon.Daemon) {
+func (m *ServiceManager) ready(d *daemon.Daemon) {
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop = cancel
-	m.failed(m.to.Ready())
+	m.Failed(m.To.Ready())
 	p := liveness{d}
 	serviceManagerGuard.GoLoop(ctx, func() {
-		m.to.Run(ctx, sdnotify.Watch{Status: p.summary, Awake: d.Awake, Check: p.check, Failed: m.hangs})
+		m.To.Run(ctx, sdnotify.Watch{Status: p.summary, Awake: d.Awake, Check: p.check, Failed: m.hangs})
 	})
 }
 
 // reload notifies systemd before and after a reload by signal. kuberelay reload, as in the unit's
 // ExecReload=, needs no notification, because that command waits for the result.
-func (m *serviceManager) reload(reload func()) {
-	m.failed(m.to.Reloading())
+func (m *ServiceManager) reload(reload func()) {
+	m.Failed(m.To.Reloading())
 	reload()
-	m.failed(m.to.Ready())
+	m.Failed(m.To.Ready())
 }
 
 // stopping reports that the process stops within the grace period.
-func (m *serviceManager) stopping(grace time.Duration) {
+func (m *ServiceManager) stopping(grace time.Duration) {
 	if m.stop != nil {
 		m.stop()
 	}
-	m.failed(m.to.Stopping(grace))
-	m.failed(m.to.Status(fmt.Sprintf("Stopping: requests in flight have %v to end", grace)))
+	m.Failed(m.To.Stopping(grace))
+	m.Failed(m.To.Status(fmt.Sprintf("Stopping: requests in flight have %v to end", grace)))
 }
 
-// died reports why the process failed, for systemctl status.
-func (m *serviceManager) died(err error) {
-	if _, ok := errors.AsType[interrupted](err); err != nil && !ok {
-		m.failed(m.to.Status(errorText(message.SplitErrors(err)[0])))
+// Died reports why the process failed, for systemctl status.
+func (m *ServiceManager) Died(err error) {
+	if _, ok := errors.AsType[command.InterruptedError](err); err != nil && !ok {
+		m.Failed(m.To.Status(command.ErrorText(message.SplitErrors(err)[0])))
 	}
 }
 
-func (m *serviceManager) failed(err error) {
+// Failed logs that a notification has failed, unless err is nil.
+func (m *ServiceManager) Failed(err error) {
 	if err != nil {
-		m.log.Warn("cannot notify systemd", zap.Error(err))
+		m.Log.Warn("cannot notify systemd", zap.Error(err))
 	}
 }
 
 // hangs logs when the watchdog's check begins to fail, and when it passes again. It logs
 // all stacks once, unless the daemon has logged them already for a stalled part.
-func (m *serviceManager) hangs(err error) {
+func (m *ServiceManager) hangs(err error) {
 	if m.restoreAbort != nil {
 		m.restoreAbort()
 		m.restoreAbort = nil
 	}
 	if err == nil {
-		m.log.Info("kuberelay no longer hangs: its listeners respond again")
+		m.Log.Info("kuberelay no longer hangs: its listeners respond again")
 		return
 	}
 	fields := []zap.Field{zap.Error(err)}
 	if _, ok := errors.AsType[*stalledError](err); !ok {
 		fields = append(fields, zap.String("goroutines", stall.Stacks(maxStackBytes)))
 	}
-	m.log.Error("kuberelay hangs: systemd will kill and restart this process unless it recovers first", fields...)
+	m.Log.Error("kuberelay hangs: systemd will kill and restart this process unless it recovers first", fields...)
 	m.restoreAbort = abortQuietly()
 }
 

@@ -1,4 +1,4 @@
-package cli
+package process
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,7 +18,6 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/testing/fakemanager"
 )
 
 // stub is a daemon of which only what the service manager hears matters.
@@ -77,7 +75,7 @@ func TestAStallStarvesTheWatchdog(t *testing.T) {
 // still, and nobody else.
 func TestALogOfAHangHasTheStacksOnce(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
-	m := serviceManager{log: zap.New(core)}
+	m := ServiceManager{Log: zap.New(core)}
 	m.hangs(&stalledError{errors.New("gossip has not moved since noon")})
 	m.hangs(nil)
 	if n := logs.FilterFieldKey("goroutines").Len(); n != 0 || logs.Len() != 2 {
@@ -149,82 +147,26 @@ func TestOneListenerThatAnswersIsAPulse(t *testing.T) {
 	}
 }
 
-// messages receives what a process tells its service manager: the first line of
-// each message.
-func messages(t *testing.T) (socket string, next func() string) {
-	manager := fakemanager.Listen(t)
-	return manager.Socket, func() string {
-		t.Helper()
-		first, _, _ := strings.Cut(manager.Next(), "\n")
-		return first
+func TestARefusalOfAPassthroughListenerDoesNotStarveTheWatchdog(t *testing.T) {
+	refusing := &net.UnixAddr{Net: "unix", Name: filepath.Join(t.TempDir(), "none")}
+	for mode, alive := range map[string]bool{"shared": false, "passthrough": true, "connect": true} {
+		s := stub{
+			status:    admin.Status{Listeners: []admin.ListenerStatus{{Name: "only", Mode: mode}}},
+			addresses: map[string]net.Addr{"only": refusing},
+		}
+		if err := (liveness{s}).check(t.Context()); (err == nil) != alive {
+			t.Errorf("with mode %s, the check returns %v", mode, err)
+		}
 	}
 }
 
-func TestServeTellsTheServiceManager(t *testing.T) {
-	directory := t.TempDir()
-	config := filepath.Join(directory, "config.yaml")
-	for path, content := range map[string]string{
-		config: strings.ReplaceAll(strings.Replace(checkedConfig, "127.0.0.1:8001", "127.0.0.1:0", 1), "DIR", directory),
-		// Nobody answers there: clusters are no reason not to be ready.
-		directory + "/kubeconfig": strings.Replace(checkedKubeconfig, "10.0.0.1:6443", "127.0.0.1:1", 1),
-		directory + "/token":      "secret",
-	} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+func TestAPassthroughListenerDoesNotHideThatNoListenerResponds(t *testing.T) {
+	refusing := &net.UnixAddr{Net: "unix", Name: filepath.Join(t.TempDir(), "none")}
+	s := stub{
+		status:    admin.Status{Listeners: []admin.ListenerStatus{{Name: "nodes", Mode: "passthrough"}, {Name: "people", Mode: "shared"}}},
+		addresses: map[string]net.Addr{"nodes": refusing, "people": refusing},
 	}
-	socket, next := messages(t)
-	cmd := command(t, "kuberelay", "serve", "--config="+config)
-	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+socket, "WATCHDOG_USEC=600000")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
+	if err := (liveness{s}).check(t.Context()); err == nil {
+		t.Error("the check passes")
 	}
-	const feed = "WATCHDOG=1"
-	other := func() string {
-		for {
-			if m := next(); m != feed {
-				return m
-			}
-		}
-	}
-	got := []string{other(), other()}
-	for next() != feed { // and what is told of the cluster
-	}
-	for _, step := range []struct {
-		signal syscall.Signal
-		hear   int
-	}{{syscall.SIGHUP, 2}, {syscall.SIGTERM, 2}} {
-		if err := cmd.Process.Signal(step.signal); err != nil {
-			t.Fatal(err)
-		}
-		for range step.hear {
-			got = append(got, other())
-		}
-	}
-	if err := cmd.Wait(); err != nil {
-		t.Error(err)
-	}
-	audit, err := os.ReadFile(directory + "/audit.log")
-	if err != nil || strings.Count(string(audit), "\n") != 2 ||
-		!strings.Contains(string(audit), `"cause":"start"`) || !strings.Contains(string(audit), `"verb":"reload"`) {
-		t.Errorf("the audit log (%v), want the start and the reload alone, and none of the watchdog's requests:\n%s", err, audit)
-	}
-	want := []string{"READY=1", "STATUS=0/1 API servers ready", "RELOADING=1", "READY=1", "STOPPING=1", "STATUS=Stopping: requests in flight have 10s to end"}
-	if !slices.Equal(got, want) {
-		t.Errorf("heard %q, want %q", got, want)
-	}
-}
-
-func TestServeLeavesTheReasonOfItsEnd(t *testing.T) {
-	socket, next := messages(t)
-	cmd := command(t, "kuberelay", "serve", "--config=/no/such/file")
-	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+socket)
-	if got := execute(t, cmd); got.code != exitFailure {
-		t.Errorf("exit code %d, want %d", got.code, exitFailure)
-	}
-	if got, want := next(), "STATUS=error: /no/such/file: cannot be read: no such file or directory; kuberelay init writes a first configuration"; got != want {
-		t.Errorf("heard %q, want %q", got, want)
-	}
-	var m serviceManager // without one
-	m.died(errors.New("x"))
 }

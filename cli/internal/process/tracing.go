@@ -1,4 +1,4 @@
-package cli
+package process
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/cli/internal/tracing"
 	"github.com/kuberelay/kuberelay/proxy"
 )
@@ -14,35 +15,35 @@ import (
 // flushTimeout bounds how long the shutdown waits for the collector.
 const flushTimeout = 2 * time.Second
 
-// traces exports OpenTelemetry traces if the environment asks for them. The zero value
+// Traces exports OpenTelemetry traces if the environment asks for them. The zero value
 // exports none.
-type traces struct {
+type Traces struct {
 	log *zap.Logger
 	on  *tracing.Tracing // nil: off
 }
 
-// newTraces disables tracing if the environment asks for something unsupported: the
+// NewTraces disables tracing if the environment asks for something unsupported: the
 // variables may be meant for other programs.
-func newTraces(log *zap.Logger) traces {
-	on, err := tracing.New(tracing.Options{Version: version(), Log: log.Named("tracing")})
+func NewTraces(log *zap.Logger) Traces {
+	on, err := tracing.New(tracing.Options{Version: command.Version(), Log: log.Named("tracing")})
 	if err != nil {
 		log.Warn("tracing is disabled", zap.Error(err))
 	}
-	return traces{log, on}
+	return Traces{log, on}
 }
 
-// forRequests returns the tracer for requests, or nil if tracing is disabled.
-func (t traces) forRequests() *proxy.Tracing {
+// ForRequests returns the tracer for requests, or nil if tracing is disabled.
+func (t Traces) ForRequests() *proxy.Tracing {
 	if t.on == nil {
 		return nil
 	}
 	return &proxy.Tracing{Tracer: t.on.Tracer(), Propagator: t.on.Propagator()}
 }
 
-// end sends the queued spans, unless a second signal has interrupted the shutdown. It
+// End sends the queued spans, unless a second signal has interrupted the shutdown. It
 // returns err.
-func (t traces) end(err error) error {
-	if _, forced := errors.AsType[interrupted](err); forced || t.on == nil {
+func (t Traces) End(err error) error {
+	if _, forced := errors.AsType[command.InterruptedError](err); forced || t.on == nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)

@@ -1,10 +1,13 @@
-package cli
+package setupcmd
 
 import (
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
@@ -18,7 +21,7 @@ func TestPrintedCommandsQuoteAPathOnce(t *testing.T) {
 	}
 	var f initFlags
 	f.Users = []string{"alice"}
-	advice := f.outcome(r) + restartCommand(file) + (&control{config: file}).flags(newRBAC(streams{}))
+	advice := f.outcome(r) + configfile.RestartCommand(file) + (&control.Flags{Config: file}).Args(NewRBAC(command.Streams{}))
 	flags := strings.Split(advice, "config=")[1:]
 	if len(flags) < 7 {
 		t.Fatalf("too few commands:\n%s", advice)

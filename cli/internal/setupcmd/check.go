@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"cmp"
@@ -13,6 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
@@ -53,12 +56,13 @@ The exit code is 1 if there are errors.`
 
 // checkFlags holds the command line's flags.
 type checkFlags struct {
-	control
+	control.Flags
 	against                  string
 	againstRunning, fileOnly bool
 }
 
-func newCheck(s streams) *cobra.Command {
+// NewCheck returns the command kuberelay check.
+func NewCheck(s command.Streams) *cobra.Command {
 	f := &checkFlags{}
 	cmd := &cobra.Command{
 		Use:   "check [--config=FILE] [--file-only] [--against=FILE | --against-running]",
@@ -75,31 +79,31 @@ COMMAND --file-only --config=config.yaml \
   --against=<(git show main:config.yaml)`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return f.run(cmd, s) },
 	}
-	cmd.Flags().StringVar(&f.config, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().StringVar(&f.Config, "config", configfile.Default, "Path to the configuration file.")
 	cmd.Flags().BoolVar(&f.fileOnly, "file-only", false,
 		"If true, check only the configuration file, not this machine or the files that it refers to.")
 	cmd.Flags().StringVar(&f.against, "against", "",
 		"Path to an earlier version of the file. Show whose permissions change from that version.")
 	cmd.Flags().BoolVar(&f.againstRunning, "against-running", false,
 		"If true, compare with the running configuration and show whose permissions would change.")
-	cmd.Flags().StringVar(&f.socket, "control-socket", "",
+	cmd.Flags().StringVar(&f.Socket, "control-socket", "",
 		"Path to the control socket of the running process. Default: the file's admin.controlSocket.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	_ = cmd.MarkFlagFilename("against", "yaml", "yml")
 	return cmd
 }
 
-func (f *checkFlags) run(cmd *cobra.Command, s streams) error {
+func (f *checkFlags) run(cmd *cobra.Command, s command.Streams) error {
 	switch {
 	case cmd.Flags().Changed("against") && f.against == "":
-		return newUsageError(cmd, errors.New("--against is empty: name the earlier version of the file"))
+		return command.NewUsageError(cmd, errors.New("--against is empty: name the earlier version of the file"))
 	case f.against != "" && f.againstRunning:
-		return newUsageError(cmd, errors.New("--against cannot be combined with --against-running"))
+		return command.NewUsageError(cmd, errors.New("--against cannot be combined with --against-running"))
 	}
-	file := &sharedFile{path: f.config}
+	file := &sharedFile{path: f.Config}
 	err := f.validate(s, file)
 	mayReload := err == nil || errors.Is(err, errMayReload) || errors.Is(err, errUnsafe)
 	var compareErr error
@@ -107,24 +111,24 @@ func (f *checkFlags) run(cmd *cobra.Command, s streams) error {
 	case mayReload && f.against != "":
 		compareErr = compareFiles(s, &sharedFile{path: f.against}, file)
 	case mayReload && f.againstRunning:
-		compareErr = f.do(cmd, func(ctx context.Context, client *admin.Client) error {
-			return compare(ctx, s, client, f.config)
+		compareErr = f.Do(cmd, func(ctx context.Context, client *admin.Client) error {
+			return compare(ctx, s, client, f.Config)
 		})
 	}
 	if err != nil && compareErr != nil {
-		printWarnings(s, []string{"no preview: " + compareErr.Error()})
+		command.PrintWarnings(s, []string{"no preview: " + compareErr.Error()})
 	}
 	return cmp.Or(err, compareErr)
 }
 
-func (f *checkFlags) validate(s streams, file *sharedFile) error {
+func (f *checkFlags) validate(s command.Streams, file *sharedFile) error {
 	if f.fileOnly {
 		return check(s, file, true)
 	}
-	if err := needsSudo(f.config); err != nil {
+	if err := needsSudo(f.Config); err != nil {
 		return err
 	}
-	return daemonuser.Of(f.config).Do(func() error { return check(s, file, false) })
+	return daemonuser.Of(f.Config).Do(func() error { return check(s, file, false) })
 }
 
 // needsSudo returns an error if the current user needs sudo to read a configuration's files.
@@ -137,7 +141,7 @@ func needsSudo(file string) error {
 
 // check prints the problems to standard output, where other programs read them. The
 // error says how many there are.
-func check(s streams, shared *sharedFile, fileOnly bool) error {
+func check(s command.Streams, shared *sharedFile, fileOnly bool) error {
 	file := shared.path
 	load := shared.parse
 	if !fileOnly {
@@ -146,7 +150,7 @@ func check(s streams, shared *sharedFile, fileOnly bool) error {
 	cfg, err := load()
 	if found, ok := errors.AsType[strictyaml.Problems](err); ok {
 		for _, problem := range found {
-			fmt.Fprintln(s.out, problem)
+			fmt.Fprintln(s.Out, problem)
 		}
 		summary := summarizeProblems(file, found)
 		if errors.Is(summary, errMayReload) { // such problems can last, and must not hide what a reload would refuse
@@ -162,10 +166,10 @@ func check(s streams, shared *sharedFile, fileOnly bool) error {
 	}
 	warnings := cfg.Warnings(time.Now())
 	if !fileOnly {
-		warnings = slices.Concat(lostStateWarnings(cfg, file), recordWarnings(file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
+		warnings = slices.Concat(control.LostStateWarnings(cfg, file), recordWarnings(file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
 			cfg.KeptContexts.Warnings(), cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg), serviceunit.Warnings(cfg, file))
 	}
-	printWarnings(s, warnings)
+	command.PrintWarnings(s, warnings)
 	if err := reportUnsafe(s, file, cfg); err != nil {
 		return err
 	}
@@ -173,7 +177,7 @@ func check(s streams, shared *sharedFile, fileOnly bool) error {
 	if len(warnings) > 0 {
 		but = ", but with " + message.Count(len(warnings), "warning")
 	}
-	_, err = fmt.Fprintf(s.out, "%s: ok, %s, %s, %s%s\n", file,
+	_, err = fmt.Fprintf(s.Out, "%s: ok, %s, %s, %s%s\n", file,
 		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
 		message.Count(len(cfg.Listeners), "listener"), but)
 	return err
@@ -199,12 +203,12 @@ var errMayReload = errors.New("a reload is refused if one of their entries is ne
 var errUnsafe = errors.New("kuberelay would load the file, but report an error, and refuse the matches and grants that are affected")
 
 // reportUnsafe prints the unsafe settings of a configuration as problems. It returns nil if there are none.
-func reportUnsafe(s streams, file string, cfg *config.Configuration) error {
+func reportUnsafe(s command.Streams, file string, cfg *config.Configuration) error {
 	if len(cfg.UnsafeSettings) == 0 {
 		return nil
 	}
 	for _, problem := range cfg.UnsafeSettings {
-		fmt.Fprintln(s.out, problem)
+		fmt.Fprintln(s.Out, problem)
 	}
 	return fmt.Errorf("%s in %s: %w", message.Count(len(cfg.UnsafeSettings), "unsafe setting"), file, errUnsafe)
 }
@@ -230,10 +234,4 @@ func summarizeProblems(file string, found strictyaml.Problems) error {
 		return fmt.Errorf("%w; a start would fail, because a shared credential or most credentials are unusable", summary)
 	}
 	return summary
-}
-
-func printWarnings(s streams, warnings []string) {
-	for _, warning := range warnings {
-		fmt.Fprintf(s.err, "warning: %s\n", warning)
-	}
 }

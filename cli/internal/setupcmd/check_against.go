@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -30,10 +31,10 @@ func (f *sharedFile) parse() (_ *config.Configuration, err error) {
 }
 
 // compareFiles prints whose permissions differ between an earlier version of a file and the file.
-func compareFiles(s streams, oldFile, nextFile *sharedFile) error {
+func compareFiles(s command.Streams, oldFile, nextFile *sharedFile) error {
 	old, err := oldFile.parse()
 	if found, ok := errors.AsType[strictyaml.Problems](err); ok {
-		fmt.Fprintln(s.out, found)
+		fmt.Fprintln(s.Out, found)
 		err = fmt.Errorf("%s in %s, so nothing was compared", message.Count(len(found), "problem"), oldFile.path)
 	}
 	if err != nil {
@@ -48,7 +49,7 @@ func compareFiles(s streams, oldFile, nextFile *sharedFile) error {
 		next = nextFile.onHost(old.Host, next)
 	}
 	text := comparisonText(nextFile.path, configdiff.Effects(old, next))
-	_, err = fmt.Fprintln(s.out, withPlaceholder(text, next.Host, oldFile, nextFile))
+	_, err = fmt.Fprintln(s.Out, withPlaceholder(text, next.Host, oldFile, nextFile))
 	return err
 }
 

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // compare prints what a reload would do if a file replaced the one in effect.
-func compare(ctx context.Context, s streams, client *admin.Client, file string) error {
+func compare(ctx context.Context, s command.Streams, client *admin.Client, file string) error {
 	content, err := strictyaml.ReadFile(file)
 	if err != nil {
 		return err
@@ -21,7 +22,7 @@ func compare(ctx context.Context, s streams, client *admin.Client, file string) 
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(s.out, comparisonText("A reload", changes))
+	_, err = fmt.Fprintln(s.Out, comparisonText("A reload", changes))
 	return err
 }
 

@@ -1,6 +1,8 @@
-package cli
+package setupcmd
 
-import "testing"
+import (
+	"testing"
+)
 
 // The lines are spelled out, because the running process may be of another release.
 func TestThePreviewSortsTheLinesOfAPlan(t *testing.T) {
@@ -16,5 +18,12 @@ func TestThePreviewSortsTheLinesOfAPlan(t *testing.T) {
 		if got := comparisonText("A reload", lines); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestCheckTellsRecordingsFromRights(t *testing.T) {
+	const want = "A reload changes nobody's permissions.\nAfter a reload, earlier recordings stay in /a."
+	if got := comparisonText("A reload", []string{"earlier recordings stay in /a"}); got != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }

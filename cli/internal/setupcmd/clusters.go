@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"cmp"
@@ -9,22 +9,27 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-func newClusters(s streams) *cobra.Command {
+// NewClusters returns the command kuberelay clusters.
+func NewClusters(s command.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "clusters COMMAND",
 		Short: "Add, replace or remove a cluster",
 		Long: `Manage the clusters that "kuberelay serve" proxies to. To set up the first
 cluster, use "kuberelay init".`,
 		DisableFlagsInUseLine: true,
-		Args:                  knownCommand,
+		Args:                  command.KnownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands", newClustersAdd(s), newClustersRemove(s))
+	command.AddCommands(cmd, "Commands", newClustersAdd(s), newClustersRemove(s))
 	return cmd
 }
 
@@ -47,7 +52,7 @@ NAME.kubeconfig and NAME.token but keeps its ports and grants, so existing
 contexts still work. With --replace, --cluster-role binds everyone who has a
 grant for the cluster, including users who had a narrower role before.`
 
-func newClustersAdd(s streams) *cobra.Command {
+func newClustersAdd(s command.Streams) *cobra.Command {
 	var o setup.ClusterOptions
 	var kubeconfig, account string
 	cmd := &cobra.Command{
@@ -67,7 +72,7 @@ COMMAND staging --replace \
 kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  exactly("NAME"),
+		Args:                  command.Exactly("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			switch {
 			case o.Port < 0 || o.Port > math.MaxUint16:
@@ -80,15 +85,15 @@ kuberelay hosts update`,
 				o.Namespace, o.ServiceAccount, err = splitAccount(account)
 			}
 			if err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			o.Name = args[0]
-			o.Admin = adminKubeconfig(kubeconfig, o.Context)
+			o.Admin = connection.AdminKubeconfig(kubeconfig, o.Context)
 			return addCluster(cmd, s, o)
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&o.Config, "config", configfile.Default, "Path to the configuration file.")
 	fs.StringVar(&kubeconfig, "kubeconfig", "",
 		"Path to an administrator's kubeconfig for the new cluster. Default: same as kubectl.")
 	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
@@ -102,25 +107,25 @@ kuberelay hosts update`,
 		"NAMESPACE/NAME of the service account to create or use. Default: a new one, named as in the first cluster.")
 	fs.BoolVar(&o.Replace, "replace", false,
 		"If true, update the existing cluster NAME with the kubeconfig's address and CA, and get a new token.")
-	complete(cmd, "cluster-role", "view", "edit", "admin")
+	command.Complete(cmd, "cluster-role", "view", "edit", "admin")
 	for _, name := range []string{"context", "port", "service-account"} {
-		complete(cmd, name)
+		command.Complete(cmd, name)
 	}
-	completeFromConfiguration(cmd, &o.Config, "grants-like", setup.ClusterNames)
+	configfile.Complete(cmd, &o.Config, "grants-like", setup.ClusterNames)
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
 
-func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
-	restore, err := logErrorsOnly(s)
+func addCluster(cmd *cobra.Command, s command.Streams, o setup.ClusterOptions) error {
+	restore, err := command.LogErrorsOnly(s)
 	if err != nil {
 		return err
 	}
 	defer restore()
-	ctx, stop := rollBackOnSignal(cmd.Context())
+	ctx, stop := command.RollBackOnSignal(cmd.Context())
 	defer stop()
 	o.ForClients = localKubeconfig(ctx)
-	o.Print = printTo(s.out)
+	o.Print = command.PrintTo(s.Out)
 	r, err := setup.AddCluster(ctx, o)
 	if err != nil {
 		return err
@@ -135,8 +140,8 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 		text = addedCluster(o, r, steps, others)
 	}
 	text += aboutProxies(setup.EgressProxies(r.Configuration)) + aboutToken(r.Result)
-	writeOutcome(s, append(r.Warnings, others.warnings...), text)
-	return reloadUnlessCopy(ctx, s, r.Config, r.Original)
+	command.WriteOutcome(s, append(r.Warnings, others.warnings...), text)
+	return control.ReloadUnlessCopy(ctx, s, r.Config, r.Original)
 }
 
 // replacedCluster says what was replaced, and lists the given steps followed by its own.
@@ -156,7 +161,7 @@ func addedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string, 
 		granted = ""
 		steps = append(steps,
 			fmt.Sprintf("Nobody has a grant for it yet. Add grants to the configuration, and apply the roles of: kuberelay rbac --cluster=%s%s",
-				o.Name, configFlag(r.Config)))
+				o.Name, configfile.Flag(r.Config)))
 	}
 	var ports []string
 	for _, l := range r.Listeners {

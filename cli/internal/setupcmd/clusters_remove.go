@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"cmp"
@@ -9,11 +9,14 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/install/rbac"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
-func newClustersRemove(s streams) *cobra.Command {
+func newClustersRemove(s command.Streams) *cobra.Command {
 	var o setup.ClusterOptions
 	cmd := &cobra.Command{
 		Use:   "remove NAME [--config=FILE]",
@@ -33,15 +36,15 @@ cluster by mistake.`,
 # Then update the other hosts
 kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("NAME"),
+		Args:                  command.Exactly("NAME"),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-			if cfg, err := readConfiguration(o.Config); err == nil && len(args) == 0 {
+			if cfg, err := configfile.Read(o.Config); err == nil && len(args) == 0 {
 				names = setup.ClusterNames(cfg)
 			}
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, stop := rollBackOnSignal(cmd.Context())
+			ctx, stop := command.RollBackOnSignal(cmd.Context())
 			defer stop()
 			o.Name = args[0]
 			o.ForClients = localKubeconfig(ctx)
@@ -50,11 +53,11 @@ kuberelay hosts update`,
 				return err
 			}
 			others := otherHostsOf(ctx, r.Configuration, cmp.Or(r.Original, r.Config))
-			writeOutcome(s, append(r.Warnings, others.warnings...), removedCluster(o.Name, r, others))
-			return errors.Join(reloadUnlessCopy(ctx, s, r.Config, r.Original), undecidedError(r.Deletion, r.Config))
+			command.WriteOutcome(s, append(r.Warnings, others.warnings...), removedCluster(o.Name, r, others))
+			return errors.Join(control.ReloadUnlessCopy(ctx, s, r.Config, r.Original), control.UndecidedError(r.Deletion, r.Config))
 		},
 	}
-	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().StringVar(&o.Config, "config", configfile.Default, "Path to the configuration file.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }

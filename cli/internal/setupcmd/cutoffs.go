@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
@@ -24,7 +26,7 @@ func revokedCutoffs(ctx context.Context, cfg *config.Configuration) (all cutoffs
 			all = append(all, c)
 		}
 	}
-	if status, err := statusOf(ctx, cfg.Admin.ControlSocket); err == nil {
+	if status, err := control.StatusOf(ctx, cfg.Admin.ControlSocket); err == nil {
 		for _, c := range status.Clients { // it lists a certificate's name only if that is revoked
 			add(c.Name, c.RevokedUntil)
 		}
@@ -68,5 +70,5 @@ func (all cutoffs) checkClock(holder revocable.Holder, now time.Time, file strin
 	return fmt.Errorf("no certificate was issued, because it would not work before %s: the user's certificates were revoked up to that time, "+
 		"and this host's clock says %s. If the clock is wrong, correct it. If it was ahead at the revocation, "+
 		"run the following, and then kuberelay users reissue:\n  kuberelay revoke %s --lift%s",
-		all.latest(holder).Format(time.RFC3339), now.UTC().Format(time.RFC3339), strings.Join(names, " "), configFlag(file))
+		all.latest(holder).Format(time.RFC3339), now.UTC().Format(time.RFC3339), strings.Join(names, " "), configfile.Flag(file))
 }

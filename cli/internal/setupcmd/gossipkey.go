@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"fmt"
@@ -7,11 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 )
 
-func newGossipKey(s streams) *cobra.Command {
+// NewGossipKey returns the command kuberelay gossip-key.
+func NewGossipKey(s command.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "gossip-key",
 		Short: "Generate a gossip encryption key",
@@ -30,12 +33,12 @@ COMMAND > /etc/kuberelay/gossip.key
 kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(*cobra.Command, []string) error {
-			if err := chownToDaemon(s.out); err != nil {
+			if err := chownToDaemon(s.Out); err != nil {
 				return err
 			}
-			return writeSecret(s.out, []byte(gossip.NewKey()+"\n"))
+			return writeSecret(s.Out, []byte(gossip.NewKey()+"\n"))
 		},
 	}
 }
@@ -51,7 +54,7 @@ func chownToDaemon(out *os.File) error {
 	if info, _ := os.Stat(dir); info == nil || info.Mode().Perm()&0o022 != 0 {
 		return nil // in a shared directory such as /tmp, a user could plant a configuration to get the key
 	}
-	u := daemonuser.Of(filepath.Join(dir, filepath.Base(defaultConfig)))
+	u := daemonuser.Of(filepath.Join(dir, filepath.Base(configfile.Default)))
 	if u == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -11,10 +11,13 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
-func newHostsAdd(s streams) *cobra.Command {
+func newHostsAdd(s command.Streams) *cobra.Command {
 	var o setup.AddOptions
 	cmd := &cobra.Command{
 		Use:   "add NAME [--config=FILE] [options] > BUNDLE",
@@ -37,16 +40,16 @@ COMMAND bastion-2.example.org |
 COMMAND bastion-2.example.org > bastion-2.bundle`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  exactly("NAME"),
+		Args:                  command.Exactly("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if term.IsTerminal(int(s.out.Fd())) {
-				return newUsageError(cmd, errors.New("the bundle is secret, and is not shown on a terminal: add > FILE to the command"))
+			if term.IsTerminal(int(s.Out.Fd())) {
+				return command.NewUsageError(cmd, errors.New("the bundle is secret, and is not shown on a terminal: add > FILE to the command"))
 			}
-			ctx, stop := rollBackOnSignal(cmd.Context())
+			ctx, stop := command.RollBackOnSignal(cmd.Context())
 			defer stop()
 			o.Name = args[0]
 			o.Known = knownMembers(ctx, o.Config)
-			o.Print = func(bundle []byte) error { return explainRollback(writeSecret(s.out, bundle)) }
+			o.Print = func(bundle []byte) error { return command.ExplainRollback(writeSecret(s.Out, bundle)) }
 			r, err := setup.Add(ctx, o)
 			if err != nil {
 				return err
@@ -55,17 +58,17 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 				r.Warnings = append(r.Warnings, endRemoval(ctx, o.Config, r.Host.Node()))
 			}
 			text := fmt.Sprintf("Wrote the bundle for %s, which the other hosts will reach at %s.\n", r.Host.Name, r.Host.Address)
-			if isRegularFile(s.out) { // a pipe has delivered it already
+			if isRegularFile(s.Out) { // a pipe has delivered it already
 				text += nextSteps([]string{
 					"Copy the bundle to that host over a secure connection, and delete it here.",
 					"There, as root: kuberelay join BUNDLE\n     On a host that has joined already: kuberelay renew [--with-config] BUNDLE",
 				})
 			}
 			if r.OthersLackIt {
-				text += "Once it has joined, run kuberelay hosts update" + configFlag(o.Config) +
+				text += "Once it has joined, run kuberelay hosts update" + configfile.Flag(o.Config) +
 					", so that the other hosts list it in case they take over.\n"
 			}
-			writeOutcome(s, r.Warnings, text+aboutProxies(r.Proxies))
+			command.WriteOutcome(s, r.Warnings, text+aboutProxies(r.Proxies))
 			if len(r.LeftOut) > 0 {
 				return errors.New("the bundle is incomplete:\n  " + strings.Join(r.LeftOut, "\n  "))
 			}
@@ -73,13 +76,13 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&o.Config, "config", configfile.Default, "Path to the configuration file.")
 	fs.StringVar(&o.Address, "address", "",
 		"IP address at which the other hosts reach the new host. Default: the address that it was "+
 			"previously added with, or the one that NAME resolves to.")
 	fs.BoolVar(&o.Replace, "replace", false,
 		"If true, write a new bundle for a host that was added before. Its earlier certificates stay valid.")
-	complete(cmd, "address")
+	command.Complete(cmd, "address")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
@@ -87,8 +90,8 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 // knownMembers asks the running process for its peers, see [setup.AddOptions]. Hosts can be added
 // while no process runs, so a failure only leaves the result empty.
 func knownMembers(ctx context.Context, file string) map[string]bool {
-	socket, _ := controlSocketOf(file)
-	status, _ := statusOf(ctx, socket)
+	socket, _ := control.SocketOf(file)
+	status, _ := control.StatusOf(ctx, socket)
 	known := make(map[string]bool)
 	for _, p := range status.Peers {
 		known[p.Name] = true
@@ -101,8 +104,8 @@ func knownMembers(ctx context.Context, file string) map[string]bool {
 
 // endRemoval lets a new host take the name of a removed one, and returns a warning for the operator.
 func endRemoval(ctx context.Context, file, name string) string {
-	socket, _ := controlSocketOf(file) // the socket was just used
-	client := newControlClient(socket)
+	socket, _ := control.SocketOf(file) // the socket was just used
+	client := control.NewClient(socket)
 	defer client.Close()
 	if _, err := client.RestoreHost(ctx, name); err != nil {
 		return fmt.Sprintf("%s is still removed, so it will serve nobody (%v): run kuberelay hosts remove --undo %[1]s",

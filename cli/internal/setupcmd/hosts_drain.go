@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -9,11 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 )
 
-func newHostsDrain(s streams) *cobra.Command {
-	var c control
+func newHostsDrain(s command.Streams) *cobra.Command {
+	var c control.Flags
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "drain [--wait=DURATION]",
@@ -34,12 +36,12 @@ You can see it in "kuberelay hosts list" on any host.`,
 COMMAND --wait=1h && systemctl restart kuberelay`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if wait < 0 {
-				return newUsageError(cmd, fmt.Errorf("--wait %v: must not be negative", wait))
+				return command.NewUsageError(cmd, fmt.Errorf("--wait %v: must not be negative", wait))
 			}
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+			return c.Do(cmd, func(ctx context.Context, client *admin.Client) error {
 				done, err := client.DrainHost(ctx)
 				if err != nil {
 					return err
@@ -49,27 +51,27 @@ COMMAND --wait=1h && systemctl restart kuberelay`,
 					return err
 				}
 				for _, warning := range drainWarnings(done, status) {
-					fmt.Fprintln(s.err, "warning: "+warning)
+					fmt.Fprintln(s.Err, "warning: "+warning)
 				}
-				_, err = fmt.Fprintf(s.out, "This host is drained: proxies and load balancers use another one if they can.\n%s\n",
+				_, err = fmt.Fprintf(s.Out, "This host is drained: proxies and load balancers use another one if they can.\n%s\n",
 					stillOpen(status.InFlight))
 				if err != nil || wait == 0 {
 					return err
 				}
-				return awaitSessions(ctx, s.out, client.Status, status.InFlight, wait)
+				return awaitSessions(ctx, s.Out, client.Status, status.InFlight, wait)
 			})
 		},
 	}
 	cmd.Flags().DurationVar(&wait, "wait", 0,
 		"How long to wait for exec sessions and port forwards to end, such as 1h. The command fails "+
 			"if any remain after that time. 0 means do not wait.")
-	complete(cmd, "wait")
-	c.addFlags(cmd.Flags())
+	command.Complete(cmd, "wait")
+	c.AddFlags(cmd.Flags())
 	return cmd
 }
 
-func newHostsUndrain(s streams) *cobra.Command {
-	var c control
+func newHostsUndrain(s command.Streams) *cobra.Command {
+	var c control.Flags
 	cmd := &cobra.Command{
 		Use:   "undrain",
 		Short: "Return this host to load balancing",
@@ -79,9 +81,9 @@ before you drain the next host.`,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+			return c.Do(cmd, func(ctx context.Context, client *admin.Client) error {
 				done, err := client.UndrainHost(ctx)
 				if err != nil {
 					return err
@@ -90,12 +92,12 @@ before you drain the next host.`,
 				if done.Unchanged {
 					text = "This host was not drained; nothing changed.\n"
 				}
-				_, err = io.WriteString(s.out, text)
+				_, err = io.WriteString(s.Out, text)
 				return err
 			})
 		},
 	}
-	c.addFlags(cmd.Flags())
+	c.AddFlags(cmd.Flags())
 	return cmd
 }
 
@@ -144,12 +146,4 @@ func awaitSessions(
 		open = status.InFlight
 	}
 	return nil
-}
-
-// hostState is a host's state in a table.
-func hostState(p admin.PeerStatus) string {
-	if p.Drained {
-		return p.State + ",drained"
-	}
-	return p.State
 }

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -11,11 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 )
 
-func newHostsList(s streams) *cobra.Command {
-	var c control
+func newHostsList(s command.Streams) *cobra.Command {
+	var c control.Flags
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the hosts in this installation",
@@ -30,19 +32,19 @@ In scripts, use "kuberelay status -o json" to get the same information.`,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+			return c.Do(cmd, func(ctx context.Context, client *admin.Client) error {
 				status, err := client.Status(ctx)
 				if err != nil {
 					return err
 				}
-				_, err = io.WriteString(s.out, hostsTable(status, time.Now()))
+				_, err = io.WriteString(s.Out, hostsTable(status, time.Now()))
 				return err
 			})
 		},
 	}
-	c.addFlags(cmd.Flags())
+	c.AddFlags(cmd.Flags())
 	return cmd
 }
 
@@ -63,7 +65,7 @@ func hostsTable(s admin.Status, now time.Time) string {
 		}
 		slices.Sort(urls)
 		rows = append(rows, []any{
-			name, hostState(p), age(p.LastHeard, now), p.Version,
+			name, control.HostState(p), command.Age(p.LastHeard, now), p.Version,
 			p.Address, strings.Join(p.KeyIDs, ","), strings.Join(urls, " "),
 		})
 	}
@@ -73,7 +75,7 @@ func hostsTable(s admin.Status, now time.Time) string {
 		}
 	}
 	var b strings.Builder
-	writeProblems(&b, diagnosis.OfMembers(s.Peers), true)
-	writeTable(&b, "HOST\tSTATE\tHEARD\tVERSION\tADDRESS\tKEYS\tURL", rows)
+	control.WriteProblems(&b, diagnosis.OfMembers(s.Peers), true)
+	command.WriteTable(&b, "HOST\tSTATE\tHEARD\tVERSION\tADDRESS\tKEYS\tURL", rows)
 	return strings.TrimPrefix(b.String(), "\n")
 }

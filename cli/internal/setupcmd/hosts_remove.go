@@ -1,7 +1,6 @@
-package cli
+package setupcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -11,18 +10,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
-	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/text/message"
-	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-func newHostsRemove(s streams) *cobra.Command {
-	var c control
+func newHostsRemove(s command.Streams) *cobra.Command {
+	var c control.Flags
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "remove HOST [--undo]",
@@ -48,49 +48,28 @@ COMMAND bastion-2.example.org
 # Undo the removal
 COMMAND bastion-2.example.org --undo`,
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("HOST"),
+		Args:                  command.Exactly("HOST"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return c.suggest(cmd, func(st admin.Status) []string { return removable(st, args, undo) })
+			return c.Suggest(cmd, func(st admin.Status) []string { return removable(st, args, undo) })
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+			return c.Do(cmd, func(ctx context.Context, client *admin.Client) error {
 				if undo {
 					return restoreHost(ctx, s, client, args[0])
 				}
-				cfg, path := c.configuration(cmd)
+				cfg, path := c.Configuration(cmd)
 				return removeHost(ctx, s, client, cfg, path, args[0])
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&undo, "undo", false, "If true, restore a removed host.")
-	c.addFlags(cmd.Flags())
+	c.AddFlags(cmd.Flags())
 	return cmd
 }
 
-// configuration returns the running process's configuration and its path. It returns nil if the file
-// cannot be read, or belongs to a process with another control socket.
-func (c *control) configuration(cmd *cobra.Command) (_ *config.Configuration, path string) {
-	path = cmp.Or(c.config, defaultConfig)
-	text, _ := strictyaml.ReadFile(path) // an operator may have only the socket
-	cfg, err := config.Parse(text, path)
-	if err != nil {
-		return nil, ""
-	}
-	socketFromFlag := c.config == "" || cmd.Flags().Changed("control-socket")
-	if socketFromFlag && !sameSocket(cfg.Admin.ControlSocket, c.socket) {
-		return nil, ""
-	}
-	return cfg, path
-}
-
-// sameSocket reports whether two paths lead to one socket, as those in /run and /var/run do.
-func sameSocket(a, b string) bool {
-	return a == b || filestate.SameFile(a, b)
-}
-
 // removeHost removes a host in the process and, unless cfg is nil, from this host's list of peers.
-func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *config.Configuration, configPath, host string) error {
-	defer sigpipe.Catch().Release() // see writeOutcome
+func removeHost(ctx context.Context, s command.Streams, client *admin.Client, cfg *config.Configuration, configPath, host string) error {
+	defer sigpipe.Catch().Release() // see command.WriteOutcome
 	done, err := client.RemoveHost(ctx, host)
 	if err != nil {
 		return err
@@ -100,18 +79,18 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	if cfg != nil && cfg.Host != nil {
 		err := setup.RemovePeer(ctx, cfg.Host, configPath, hostupdate.ListedName(cfg.Host, done.RemovedHost))
 		if err != nil {
-			fmt.Fprintf(s.err, "warning: cannot remove the host from the peers in %s: %v\n", cfg.Host.Path, err)
+			fmt.Fprintf(s.Err, "warning: cannot remove the host from the peers in %s: %v\n", cfg.Host.Path, err)
 		}
-		leaving = done.Name == cfg.Gossip.NodeName && !lacksCAKey(configPath)
-		final = err == nil && !lacksCAKey(configPath) && !leaving
+		leaving = done.Name == cfg.Gossip.NodeName && !configfile.LacksCAKey(configPath)
+		final = err == nil && !configfile.LacksCAKey(configPath) && !leaving
 	}
-	fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n",
+	fmt.Fprintf(s.Out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n",
 		message.OneLine(done.Name))
-	_ = writeHosts(s, done.Hosts, describeApplied)
+	_ = control.WriteHosts(s, done.Hosts, control.DescribeApplied)
 	if leaving {
-		fmt.Fprintf(s.err, "warning: this is the host with the CA key, without which no host can issue kubeconfigs or update the others. "+
+		fmt.Fprintf(s.Err, "warning: this is the host with the CA key, without which no host can issue kubeconfigs or update the others. "+
 			"Before you stop it, run kuberelay hosts update%s here, and move %s to another host: see docs/changes.md#take-over\n",
-			configFlag(configPath), filepath.Join(filepath.Dir(configPath), authority.KeyFile))
+			configfile.Flag(configPath), filepath.Join(filepath.Dir(configPath), authority.KeyFile))
 	}
 	status, err := client.Status(ctx)
 	if err != nil {
@@ -119,9 +98,9 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	}
 	repeat := ""
 	if !final && status.Config != nil && status.Config.HostFile != "" {
-		repeat = "kuberelay hosts remove " + message.ShellWord(message.OneLine(done.Name)) + configFlag(status.Config.File)
+		repeat = "kuberelay hosts remove " + message.ShellWord(message.OneLine(done.Name)) + configfile.Flag(status.Config.File)
 	}
-	fmt.Fprint(s.out, afterRemoval(done, status, repeat))
+	fmt.Fprint(s.Out, afterRemoval(done, status, repeat))
 	return nil
 }
 
@@ -167,7 +146,7 @@ func afterRemoval(done admin.HostRemoval, s admin.Status, repeat string) string 
 		"Do not use a stolen host's name again, and block its address at the gossip and relay ports.\n"
 }
 
-func restoreHost(ctx context.Context, s streams, client *admin.Client, host string) error {
+func restoreHost(ctx context.Context, s command.Streams, client *admin.Client, host string) error {
 	done, err := client.RestoreHost(ctx, host)
 	if err != nil {
 		return err
@@ -176,17 +155,17 @@ func restoreHost(ctx context.Context, s streams, client *admin.Client, host stri
 	if done.Unchanged {
 		text = "Host %s was not removed; nothing changed.\n"
 	}
-	if _, err := fmt.Fprintf(s.out, text, message.OneLine(done.Name)); err != nil {
+	if _, err := fmt.Fprintf(s.Out, text, message.OneLine(done.Name)); err != nil {
 		return err
 	}
-	err = writeHosts(s, done.Hosts, describeApplied)
+	err = control.WriteHosts(s, done.Hosts, control.DescribeApplied)
 	if status, _ := client.Status(ctx); !done.Unchanged && status.Config != nil && status.Config.HostFile != "" {
-		flag := configFlag(status.Config.File)
+		flag := configfile.Flag(status.Config.File)
 		where := "the host with the CA key"
 		if slices.ContainsFunc(status.Peers, func(p admin.PeerStatus) bool { return p.Self && p.Name == done.Name }) {
 			where = "the other host with the CA key, if there is one" // a restored host has one too
 		}
-		fmt.Fprintf(s.out, "It gets updates only once it is listed again. On %s, run:\n"+
+		fmt.Fprintf(s.Out, "It gets updates only once it is listed again. On %s, run:\n"+
 			"  kuberelay hosts add --replace %s%s > /dev/null\n  kuberelay hosts update%[3]s\n"+
 			"If the host was first added with --address, pass that flag to hosts add again.\n",
 			where, message.ShellWord(message.OneLine(done.Name)), flag)

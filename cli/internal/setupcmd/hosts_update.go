@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -9,6 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
@@ -38,10 +41,10 @@ has its files, and could start with them.
 On each host, it runs "kuberelay renew --with-config -" twice, to ask and to
 send. That needs root, and the configuration at the same path as here.`
 
-func newHostsUpdate(s streams) *cobra.Command {
+func newHostsUpdate(s command.Streams) *cobra.Command {
 	var file string
-	ssh := hostupdate.SSH{Stderr: s.err}
-	update := hostupdate.Update{Out: s.out, Err: s.err}
+	ssh := hostupdate.SSH{Stderr: s.Err}
+	update := hostupdate.Update{Out: s.Out, Err: s.Err}
 	cmd := &cobra.Command{
 		Use:   "update [HOST...] [options]",
 		Short: "Update the other hosts over SSH",
@@ -63,7 +66,7 @@ COMMAND --force bastion-2.example.org
 COMMAND --force`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction: func(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
-			if cfg, err := readConfiguration(file); err == nil && cfg.Host != nil {
+			if cfg, err := configfile.Read(file); err == nil && cfg.Host != nil {
 				for _, p := range cfg.Host.Peers {
 					names = append(names, p.Name)
 				}
@@ -72,7 +75,7 @@ COMMAND --force`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(ssh.Command) == "" {
-				return newUsageError(cmd, errors.New("--ssh is empty: want a command, such as 'ssh -T -l ops'"))
+				return command.NewUsageError(cmd, errors.New("--ssh is empty: want a command, such as 'ssh -T -l ops'"))
 			}
 			update.Names = args
 			update.Remote = ssh.Run
@@ -81,14 +84,14 @@ COMMAND --force`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&file, "config", configfile.Default, "Path to the configuration file.")
 	fs.StringVar(&ssh.Command, "ssh", hostupdate.DefaultSSH,
 		"Command that connects to a host, as you would type it in a shell. The host and the remote command are appended. "+
 			"Keep the default's options.")
 	fs.BoolVar(&ssh.Sudo, "sudo", false, `If true, run the remote command with "sudo -n", which asks for no password.`)
 	fs.BoolVar(&update.NewAuthority, "new-authority", false, "If true, also replace each host's CA with this host's.")
 	fs.BoolVar(&update.Force, "force", false, "If true, also overwrite the changes and updates that this host has never had.")
-	complete(cmd, "ssh")
+	command.Complete(cmd, "ssh")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
@@ -98,7 +101,7 @@ func updateHosts(ctx context.Context, u *hostupdate.Update, file string) error {
 	if err != nil {
 		return err
 	}
-	cfg, err := readConfiguration(file)
+	cfg, err := configfile.Read(file)
 	if err != nil {
 		return err
 	}
@@ -114,15 +117,15 @@ func updateHosts(ctx context.Context, u *hostupdate.Update, file string) error {
 	if err := setup.CheckCAKey(file, cfg); err != nil {
 		return err
 	}
-	client, err := controlClientOf(file)
+	client, err := control.ClientOf(file)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	ctx, stop := rollBackOnSignal(ctx)
+	ctx, stop := command.RollBackOnSignal(ctx)
 	defer stop()
 	u.Own = cfg.Host
-	u.ConfigFlag = configFlag(file)
+	u.ConfigFlag = configfile.Flag(file)
 	u.Process = client
 	u.Files = setup.Sender{Config: file}
 	for _, removal := range savedDecisions(cfg.StateFile, gossip.Remove) {

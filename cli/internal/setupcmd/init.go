@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"cmp"
@@ -17,15 +17,15 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
-	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/accounts"
-	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -67,7 +67,8 @@ type initFlags struct {
 	kubeconfig, dir, account, issuerAuthority string
 }
 
-func newInit(s streams) *cobra.Command {
+// NewInit returns the command kuberelay init.
+func NewInit(s command.Streams) *cobra.Command {
 	f := &initFlags{}
 	cmd := &cobra.Command{
 		Use:   "init (--users=NAME,… | --issuer=URL … | --own-credentials) [options]",
@@ -90,10 +91,10 @@ COMMAND --kubeconfig=admin.kubeconfig --host=bastion-1.example.org \
 COMMAND --host=bastion-1.example.org`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.complete(cmd.Flags()); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			if len(f.Users)+len(f.Team.Groups) == 0 && !f.OwnCredentials {
 				return f.grow(cmd, s)
@@ -125,10 +126,10 @@ COMMAND --host=bastion-1.example.org`,
 		"HOST:PORT for Prometheus and load balancers, such as :9802. It serves only /metrics, /healthz and /readyz. Default: none.")
 	fs.StringVar(&f.dir, "dir", "", dirUsage)
 	f.addTeamFlags(cmd)
-	complete(cmd, "policy", "read-only", "everything")
-	complete(cmd, "cluster-role", "view", "edit", "admin")
+	command.Complete(cmd, "policy", "read-only", "everything")
+	command.Complete(cmd, "cluster-role", "view", "edit", "admin")
 	for _, name := range []string{"users", "context", "name", "service-account", "host", "shared-name", "address", "metrics-address"} {
-		complete(cmd, name)
+		command.Complete(cmd, name)
 	}
 	_ = cmd.MarkFlagDirname("dir")
 	return cmd
@@ -148,7 +149,7 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 		return err
 	}
 	f.NewAccount = !fs.Changed("service-account")
-	_, statErr := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(defaultConfig)))
+	_, statErr := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(configfile.Default)))
 	grows := f.Host != "" && statErr == nil // an existing installation is prepared for more hosts
 	if grows && fs.Changed("shared-name") {
 		return fmt.Errorf("%s has a configuration: add sharedName to its listeners, and run kuberelay renew (docs/one-name.md)",
@@ -218,45 +219,35 @@ func splitAccount(account string) (namespace, name string, err error) {
 // packagedLayout returns the directories that the package's unit uses.
 func packagedLayout() setup.Layout {
 	return setup.Layout{
-		Config: filepath.Dir(defaultConfig), Run: "/run/kuberelay",
-		Log: "/var/log/kuberelay", State: "/var/lib/kuberelay", Owner: serviceUser(),
+		Config: filepath.Dir(configfile.Default), Run: "/run/kuberelay",
+		Log: "/var/log/kuberelay", State: "/var/lib/kuberelay", Owner: configfile.ServiceUser(),
 	}
 }
 
-// serviceUser returns the user that the package runs kuberelay as; nil if there is none.
-func serviceUser() *setup.Owner {
-	// Named waits for a slow directory service. If the user were missed, root would own the service's secrets.
-	u, err := daemonuser.Named(context.Background(), fileperm.ServiceUser)
-	if err != nil {
-		return nil
-	}
-	return &setup.Owner{UID: u.UID, GID: u.GID}
-}
-
-func (f *initFlags) run(cmd *cobra.Command, s streams) error {
-	restore, err := logErrorsOnly(s)
+func (f *initFlags) run(cmd *cobra.Command, s command.Streams) error {
+	restore, err := command.LogErrorsOnly(s)
 	if err != nil {
 		return err
 	}
 	defer restore()
-	ctx, stop := rollBackOnSignal(cmd.Context())
+	ctx, stop := command.RollBackOnSignal(cmd.Context())
 	defer stop()
 	if err := f.checkIssuer(ctx); err != nil {
 		return err
 	}
-	f.Admin = adminKubeconfig(f.kubeconfig, f.Context)
+	f.Admin = connection.AdminKubeconfig(f.kubeconfig, f.Context)
 	f.ForClients = localKubeconfig(ctx)
-	f.Print = printTo(s.out)
+	f.Print = command.PrintTo(s.Out)
 	r, err := setup.Run(ctx, f.Options)
 	if err != nil {
 		return err
 	}
 	if f.OwnCredentials { // root must not open the files that another user's kubeconfig refers to
-		f.Admin = adminKubeconfig(r.Kubeconfig, "")
+		f.Admin = connection.AdminKubeconfig(r.Kubeconfig, "")
 	}
 	// The service account can discover servers only after its roles were applied.
-	failover := aboutFailover(ctx, doctor.Options{File: r.Config}, config.Connection{Load: f.Admin.ClientConfig})
-	writeOutcome(s, r.Warnings, f.outcome(r)+failover)
+	failover := connection.AboutFailover(ctx, doctor.Options{File: r.Config}, config.Connection{Load: f.Admin.ClientConfig})
+	command.WriteOutcome(s, r.Warnings, f.outcome(r)+failover)
 	return nil
 }
 
@@ -265,10 +256,10 @@ func (f *initFlags) outcome(r setup.Result) string {
 	steps := []string{applyRoles(f.ClusterRole, r), "Remove the administrator's kubeconfig from this machine."}
 	credential := aboutToken
 	if f.OwnCredentials {
-		steps = []string{"For each user: kuberelay users add NAME --credential-from=KUBECONFIG" + configFlag(r.Config)}
+		steps = []string{"For each user: kuberelay users add NAME --credential-from=KUBECONFIG" + configfile.Flag(r.Config)}
 		credential = aboutHealthCredential
 	}
-	steps = append(steps, "Start: "+startCommand(r.Config))
+	steps = append(steps, "Start: "+configfile.StartCommand(r.Config))
 	if len(f.Users) > 0 {
 		steps = append(steps, fmt.Sprintf("As a user: kubectl --kubeconfig=%s get pods", message.ShellWord(r.ClientKubeconfig)))
 	}
@@ -278,26 +269,17 @@ func (f *initFlags) outcome(r setup.Result) string {
 	ports := ""
 	if r.Host != nil {
 		steps = append(steps, fmt.Sprintf("For each further host: kuberelay hosts add NAME%s > NAME.bundle",
-			configFlag(r.Config)))
+			configfile.Flag(r.Config)))
 		if len(f.Users) > 0 {
 			steps = append(steps,
 				fmt.Sprintf("For a user's own machine: kuberelay kubeconfig --client=%s%s > %[1]s.kubeconfig",
-					r.Configuration.Clients[0].Name, configFlag(r.Config)))
+					r.Configuration.Clients[0].Name, configfile.Flag(r.Config)))
 		}
 		ports = fmt.Sprintf("Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.\n",
 			r.Host.Address)
 	}
 	return fmt.Sprintf("Wrote %s. Next:\n%s%s%s%s", r.Config, numbered(steps),
 		ports+aboutProxies(setup.EgressProxies(r.Configuration)), aboutBackup(r.Config, r.State), credential(r))
-}
-
-// aboutFailover says whether a connection gets failover, if that can be found out.
-func aboutFailover(ctx context.Context, o doctor.Options, c config.Connection) string {
-	o.Version = version()
-	if line := doctor.Failover(ctx, o, c); line != "" {
-		return "This cluster has " + line + ".\n"
-	}
-	return ""
 }
 
 // aboutBackup says what a backup needs.
@@ -344,32 +326,24 @@ To revoke it, with that cluster's context:
 	return fmt.Sprintf(`The token expires on %s. To renew it, or to revoke it with that cluster's context:
   kuberelay renew --kubeconfig=admin.kubeconfig%s
   kubectl delete serviceaccount %s --namespace=%s
-`, r.Expires.UTC().Format(time.DateOnly), configFlag(r.Config), r.ServiceAccount, r.Namespace)
-}
-
-// adminKubeconfig returns a context of an administrator's kubeconfig. An empty path or context means
-// kubectl's default.
-func adminKubeconfig(path, context string) clientcmd.ClientConfig {
-	overrides := &clientcmd.ConfigOverrides{CurrentContext: context}
-	rules := kubeconfigfile.LimitToken(kubeconfigfile.DefaultRules(path), overrides)
-	return withKuberc{kubeconfigReader: clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, overrides, os.Stdin)}
+`, r.Expires.UTC().Format(time.DateOnly), configfile.Flag(r.Config), r.ServiceAccount, r.Namespace)
 }
 
 // grow prepares an existing installation for further hosts.
-func (f *initFlags) grow(cmd *cobra.Command, s streams) error {
-	ctx, stop := rollBackOnSignal(cmd.Context())
+func (f *initFlags) grow(cmd *cobra.Command, s command.Streams) error {
+	ctx, stop := command.RollBackOnSignal(cmd.Context())
 	defer stop()
 	r, err := setup.Grow(ctx, f.Options)
 	if err != nil {
 		return err
 	}
-	writeOutcome(s, r.Warnings, fmt.Sprintf(`Added to %s, whose previous content is in %s:
+	command.WriteOutcome(s, r.Warnings, fmt.Sprintf(`Added to %s, whose previous content is in %s:
   - %s
 Other hosts reach this one at %s. Next:
   1. Restart: %s
   2. For each further host: kuberelay hosts add NAME%s > NAME.bundle
 %s`, r.Config, filepath.Base(r.Backup), strings.Join(append(r.Changes, "hostFile, with this host's name and address"), "\n  - "),
-		r.Host.Address, restartCommand(r.Config), configFlag(r.Config), aboutBackup(r.Config, "the state file")))
+		r.Host.Address, configfile.RestartCommand(r.Config), configfile.Flag(r.Config), aboutBackup(r.Config, "the state file")))
 	return nil
 }
 
@@ -394,30 +368,4 @@ func localKubeconfig(ctx context.Context) func(*config.Configuration) ([]byte, e
 		}
 		return clientcmd.Write(*k)
 	}
-}
-
-// packaged reports whether file is the configuration that the packaged systemd unit uses.
-func packaged(file string) bool { return file == defaultConfig && serviceUser() != nil }
-
-// configFlag returns the flag that commands need to find a configuration file, with a space before it. It quotes
-// the path for a shell.
-func configFlag(file string) string {
-	if file == defaultConfig {
-		return ""
-	}
-	return " --config=" + message.ShellWord(file)
-}
-
-func startCommand(file string) string {
-	if packaged(file) {
-		return "systemctl enable --now kuberelay"
-	}
-	return "kuberelay serve" + configFlag(file)
-}
-
-func restartCommand(file string) string {
-	if packaged(file) {
-		return "systemctl restart kuberelay"
-	}
-	return "stop kuberelay, and start it again"
 }

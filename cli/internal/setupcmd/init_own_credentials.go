@@ -1,10 +1,11 @@
-package cli
+package setupcmd
 
 import (
 	"fmt"
 
 	"github.com/spf13/pflag"
 
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
@@ -25,5 +26,5 @@ func aboutHealthCredential(r setup.Result) string {
 Health checks and discovery use %s.
 No client's request is sent with it. To replace it before it expires:
   kuberelay renew --kubeconfig=FILE%s
-`, r.HealthCredential, configFlag(r.Config))
+`, r.HealthCredential, configfile.Flag(r.Config))
 }

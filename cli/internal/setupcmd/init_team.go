@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
@@ -27,7 +29,7 @@ func (f *initFlags) addTeamFlags(cmd *cobra.Command) {
 	fs.StringVar(&f.issuerAuthority, "issuer-certificate-authority", "",
 		"Path to the issuer's CA certificates, in PEM format. Default: the system trust store.")
 	for _, name := range []string{"issuer", "client-id", "groups"} {
-		complete(cmd, name)
+		command.Complete(cmd, name)
 	}
 }
 
@@ -76,7 +78,7 @@ func (f *initFlags) checkIssuer(ctx context.Context) (err error) {
 			return fmt.Errorf("--issuer-certificate-authority: %w", err)
 		}
 	}
-	l, err := (&loginFlags{issuer: f.Team.Issuer, authority: f.Team.Authority, offline: automatic}).settings()
+	l, err := (&connection.LoginFlags{Issuer: f.Team.Issuer, Authority: f.Team.Authority, Offline: connection.Automatic}).Settings()
 	if err == nil {
 		err = l.CheckIssuer(ctx)
 	}

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"bytes"
@@ -7,10 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
 
-func newJoin(s streams) *cobra.Command {
+// NewJoin returns the command kuberelay join.
+func NewJoin(s command.Streams) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "join BUNDLE [--dir=DIRECTORY]",
@@ -28,13 +31,13 @@ you installed the package, the secrets are owned by the user kuberelay.`,
 COMMAND bastion-2.bundle
 systemctl enable --now kuberelay`,
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("BUNDLE"),
+		Args:                  command.Exactly("BUNDLE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bundle, err := receiveBundle(args[0])
 			if err != nil {
 				return err
 			}
-			ctx, stop := rollBackOnSignal(cmd.Context())
+			ctx, stop := command.RollBackOnSignal(cmd.Context())
 			defer stop()
 			o := setup.JoinOptions{Bundle: bytes.NewReader(bundle), Packaged: packagedLayout(), ForClients: localKubeconfig(ctx)}
 			if dir != "" {
@@ -46,10 +49,10 @@ systemctl enable --now kuberelay`,
 			if err != nil {
 				return err
 			}
-			writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote %s for the host %s. Next:
+			command.WriteOutcome(s, r.Warnings, fmt.Sprintf(`Wrote %s for the host %s. Next:
   1. Start: %s
   2. Delete all copies of the bundle, which contains the installation's secrets.
-`, r.Config, r.Host.Name, startCommand(r.Config)))
+`, r.Config, r.Host.Name, configfile.StartCommand(r.Config)))
 			return nil
 		},
 	}

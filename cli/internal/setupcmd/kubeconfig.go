@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"errors"
@@ -10,14 +10,12 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
-	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
-
-// defaultConfig is the path in the packages' systemd unit.
-const defaultConfig = "/etc/kuberelay/config.yaml"
 
 const kubeconfigLong = `Print a kubeconfig that connects kubectl to a listener. It has one context for
 each cluster, and starts in the listener's default cluster.
@@ -46,7 +44,8 @@ So that "kuberelay proxy" can fail over between hosts, the kubeconfig also lists
 the listener's advertiseURL on this host and its peers. kubectl ignores that
 list. The command gets the peers from the running process and from host.yaml.`
 
-func newKubeconfig(s streams) *cobra.Command {
+// NewKubeconfig returns the command kuberelay kubeconfig.
+func NewKubeconfig(s command.Streams) *cobra.Command {
 	var file, client string
 	var lifetime time.Duration
 	var w kubeconfigOptions
@@ -71,30 +70,30 @@ COMMAND --listener=team --server=relay.example.org:8443 \
   --client-certificate=alice.crt --client-key=alice.key`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if w.listener == "" && client == "" {
-				return newUsageError(cmd, errors.New("--listener is missing"))
+				return command.NewUsageError(cmd, errors.New("--listener is missing"))
 			}
 			if (w.certificate == "") != (w.key == "") {
-				return newUsageError(cmd, errors.New("--client-certificate and --client-key go together"))
+				return command.NewUsageError(cmd, errors.New("--client-certificate and --client-key go together"))
 			}
 			if several(w.certificate, w.socket, w.issuer+strings.Join(w.loginArgs, "")) {
-				return newUsageError(cmd, errors.New("use only one of --socket (token), --client-certificate and --issuer (OpenID Connect)"))
+				return command.NewUsageError(cmd, errors.New("use only one of --socket (token), --client-certificate and --issuer (OpenID Connect)"))
 			}
 			if several(client, w.certificate+w.socket+w.issuer+strings.Join(w.loginArgs, "")) {
-				return newUsageError(cmd, errors.New("--client cannot be combined with --socket, --client-certificate or --issuer"))
+				return command.NewUsageError(cmd, errors.New("--client cannot be combined with --socket, --client-certificate or --issuer"))
 			}
 			lacksClient := client == "" && cmd.Flags().Changed("valid-for")
 			if lifetime <= 0 || lacksClient {
-				return newUsageError(cmd, errors.New("--valid-for needs --client, and must be more than zero"))
+				return command.NewUsageError(cmd, errors.New("--valid-for needs --client, and must be more than zero"))
 			}
 			if err := checkContextPrefix(w.prefix); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			w.client = client
 			namedListener := w.listener
-			c, err := readConfiguration(file)
+			c, err := configfile.Read(file)
 			if err != nil {
 				return err
 			}
@@ -118,27 +117,27 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				return err
 			}
 			for _, warning := range w.warnings {
-				fmt.Fprintln(s.err, "warning: "+warning)
+				fmt.Fprintln(s.Err, "warning: "+warning)
 			}
 			for _, note := range notes {
-				fmt.Fprintln(s.err, "note: "+note)
+				fmt.Fprintln(s.Err, "note: "+note)
 			}
 			if client != "" {
 				return w.recordAndPrint(cmd.Context(), s, c, file, text)
 			}
-			_, err = s.out.Write(text)
+			_, err = s.Out.Write(text)
 			return err
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&file, "config", configfile.Default, "Path to the configuration file.")
 	fs.StringVar(&w.listener, "listener", "",
 		"Name of the listener to connect to. Default with --client: the first listener that trusts the installation's CA.")
 	fs.StringVar(&client, "client", "",
 		"Name of the client to issue a certificate for. The client must match on certificate.commonName.")
 	fs.DurationVar(&lifetime, "valid-for", defaultLifetime, "Lifetime of the certificate that --client issues.")
-	complete(cmd, "valid-for")
-	completeFromConfiguration(cmd, &file, "client", clientNames)
+	command.Complete(cmd, "valid-for")
+	configfile.Complete(cmd, &file, "client", configfile.ClientNames)
 	fs.StringSliceVar(&w.clusters, "cluster", nil,
 		"Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
 	addContextPrefixFlag(cmd, &w.prefix)
@@ -153,45 +152,25 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			"issuer, unless clients can get tokens from a socket.")
 	fs.StringArrayVar(&w.loginArgs, "login-arg", nil,
 		`Extra flag for the "kuberelay login" command in the kubeconfig, such as --callback-port=8000. Can be repeated.`)
-	complete(cmd, "login-arg")
+	command.Complete(cmd, "login-arg")
 	fs.StringVar(&w.command, "command", "kuberelay", "Path to the kuberelay binary on the client's machine.")
 	fs.StringVar(&w.certificate, "client-certificate", "", "Path to the client's certificate on its machine.")
 	fs.StringVar(&w.key, "client-key", "", "Path to the client's key on its machine.")
-	complete(cmd, "server")
-	complete(cmd, "issuer")
-	completeFromConfiguration(cmd, &file, "listener", func(c *config.Configuration) (names []string) {
+	command.Complete(cmd, "server")
+	command.Complete(cmd, "issuer")
+	configfile.Complete(cmd, &file, "listener", func(c *config.Configuration) (names []string) {
 		for _, l := range c.Listeners {
 			names = append(names, l.Name)
 		}
 		return names
 	})
-	completeFromConfiguration(cmd, &file, "cluster", setup.ClusterNames)
+	configfile.Complete(cmd, &file, "cluster", setup.ClusterNames)
 	return cmd
 }
 
 // several reports whether more than one of the texts is not empty.
 func several(texts ...string) bool {
 	return len(slices.DeleteFunc(texts, func(s string) bool { return s == "" })) > 1
-}
-
-// readConfiguration reads the configuration file but none of the files that it names:
-// writing a kubeconfig needs no secrets.
-func readConfiguration(path string) (*config.Configuration, error) {
-	data, err := strictyaml.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("--config: %w", err)
-	}
-	return config.Parse(data, path)
-}
-
-func completeFromConfiguration(cmd *cobra.Command, path *string, flag string, names func(*config.Configuration) []string) {
-	_ = cmd.RegisterFlagCompletionFunc(flag, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		c, err := readConfiguration(*path)
-		if err != nil {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		return names(c), cobra.ShellCompDirectiveNoFileComp
-	})
 }
 
 // served returns the clusters to write contexts for, the listener's own first.

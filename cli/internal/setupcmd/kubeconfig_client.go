@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
@@ -23,7 +25,7 @@ const defaultLifetime = 365 * 24 * time.Hour
 // issue gives the kubeconfig a new certificate for a client. Unless a listener is named, it chooses
 // one that accepts the certificate. file is the configuration's path.
 func (w *kubeconfigOptions) issue(ctx context.Context, c *config.Configuration, file, client string, lifetime time.Duration) error {
-	name, err := commonNameOf(c, client)
+	name, err := configfile.CommonNameOf(c, client)
 	if err != nil {
 		return err
 	}
@@ -114,31 +116,17 @@ func (w *kubeconfigOptions) chooseListener(c *config.Configuration, suits func(*
 }
 
 // recordAndPrint records the new certificate, and then prints the kubeconfig that contains it.
-func (w *kubeconfigOptions) recordAndPrint(ctx context.Context, s streams, cfg *config.Configuration, file string, kubeconfig []byte) error {
+func (w *kubeconfigOptions) recordAndPrint(ctx context.Context, s command.Streams, cfg *config.Configuration, file string, kubeconfig []byte) error {
 	c, err := issued.Keep(filepath.Dir(file), w.client, w.issued.Certificate)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n",
+	fmt.Fprintf(s.Err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n",
 		w.client, c.ExpiresAt.UTC().Format(time.DateOnly))
-	fmt.Fprintf(s.err, "note: if it is lost or stolen, use kuberelay users reissue; to revoke only this certificate, run kuberelay revoke %s%s\n",
-		c.Name, configFlag(file))
+	fmt.Fprintf(s.Err, "note: if it is lost or stolen, use kuberelay users reissue; to revoke only this certificate, run kuberelay revoke %s%s\n",
+		c.Name, configfile.Flag(file))
 	if cfg.Host != nil && otherHostsOf(ctx, cfg, file).exist {
-		fmt.Fprintln(s.err, "note: "+shareRecord(file))
+		fmt.Fprintln(s.Err, "note: "+shareRecord(file))
 	}
-	return writeSecret(s.out, kubeconfig)
-}
-
-// commonNameOf returns the common name by which a certificate matches a client.
-func commonNameOf(c *config.Configuration, client string) (string, error) {
-	i := slices.IndexFunc(c.Clients, func(candidate config.Client) bool { return candidate.Name == client })
-	if i < 0 {
-		return "", fmt.Errorf("--client: the configuration has no client %q: to add a user with a certificate, use kuberelay users add --auth=certificate", client)
-	}
-	matches := c.Clients[i].Match
-	j := slices.IndexFunc(matches, func(m identify.Match) bool { return issued.CommonName(m) != "" })
-	if j < 0 {
-		return "", fmt.Errorf("--client: %s is not matched by a certificate's name: add {certificate: {commonName: %[1]q}} to its match", client)
-	}
-	return matches[j].Certificate.CommonName, nil
+	return writeSecret(s.Out, kubeconfig)
 }

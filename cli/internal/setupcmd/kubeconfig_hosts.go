@@ -1,21 +1,16 @@
-package cli
+package setupcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 )
-
-// hostsTimeout bounds the request for the list of peers. A kubeconfig also works without that list.
-const hostsTimeout = 3 * time.Second
 
 // knownHosts returns the URLs of a listener on this host and on its peers, and a note if the
 // process cannot be asked. A peer that is down is listed: a kubeconfig outlasts an outage.
@@ -61,15 +56,4 @@ func urlAtPeer(advertised string, own *config.Host, p config.HostPeer) string {
 		}
 	}
 	return ""
-}
-
-func statusOf(ctx context.Context, socket string) (admin.Status, error) {
-	if socket == "" {
-		return admin.Status{}, errors.New("the configuration has no admin.controlSocket")
-	}
-	ctx, cancel := context.WithTimeout(ctx, hostsTimeout)
-	defer cancel()
-	client := admin.NewClient(socket)
-	defer client.Close()
-	return client.Status(ctx)
 }

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"errors"
@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 )
@@ -21,43 +21,32 @@ func (w *kubeconfigOptions) oidcUser(c *config.Configuration, l *config.Listener
 	}
 	first := matches[0]
 	notes := []string(nil)
-	flags := loginFlags{issuer: first.URL, clientID: first.Audience}
+	flags := connection.LoginFlags{Issuer: first.URL, ClientID: first.Audience}
 	for _, m := range matches {
-		flags.scopes = append(flags.scopes, m.Scopes...)
+		flags.Scopes = append(flags.Scopes, m.Scopes...)
 	}
-	flags.scopes = slices.Compact(slices.Sorted(slices.Values(flags.scopes)))
+	flags.Scopes = slices.Compact(slices.Sorted(slices.Values(flags.Scopes)))
 	if i := slices.IndexFunc(matches, func(m config.Login) bool { return m.Audience != first.Audience }); i >= 0 {
 		notes = append(notes,
 			fmt.Sprintf("clients have several audiences at %s: this kubeconfig is for %s. For %s, change --client-id in it",
 				first.URL, first.Audience, matches[i].Audience))
 	}
 	if first.CAFile != "" {
-		if flags.authority, err = pemcert.ExtractFile(first.CAFile); err != nil {
+		if flags.Authority, err = pemcert.ExtractFile(first.CAFile); err != nil {
 			notes = append(notes,
 				fmt.Sprintf("cannot read the certificate authority of %s (%v): people can only log in if their systems know it",
 					first.URL, err))
 		}
 	}
-	args := append(flags.args(), w.loginArgs...)
+	args := append(flags.Args(), w.loginArgs...)
 	if len(w.loginArgs) > 0 {
-		if err := checkLoginArgs(args); err != nil {
+		if err := connection.CheckLoginArgs(args); err != nil {
 			return nil, nil, fmt.Errorf("--login-arg: %w", err)
 		}
 	}
 	user := api.NewAuthInfo()
-	user.Exec = loginPlugin(w.command, args)
+	user.Exec = connection.LoginPlugin(w.command, args)
 	return user, notes, nil
-}
-
-// loginPlugin returns an exec section that runs kuberelay login.
-func loginPlugin(command string, args []string) *api.ExecConfig {
-	return &api.ExecConfig{
-		APIVersion:      clientauthentication.SchemeGroupVersion.String(),
-		Command:         command,
-		Args:            args,
-		InteractiveMode: api.IfAvailableExecInteractiveMode,
-		InstallHint:     "kuberelay is needed on this machine, in the PATH or where the kubeconfig says, to log in to the cluster.",
-	}
 }
 
 // issuerLogins returns the logins for --issuer or, without that flag, for the only issuer that clients use.

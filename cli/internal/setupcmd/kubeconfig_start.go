@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -19,7 +20,7 @@ func addContextPrefixFlag(cmd *cobra.Command, prefix *string) {
 	cmd.Flags().StringVar(prefix, "context-prefix", "",
 		"Prefix for the context, cluster and user names. Use it to combine installations that have "+
 			"the same cluster names in one KUBECONFIG.")
-	complete(cmd, "context-prefix")
+	command.Complete(cmd, "context-prefix")
 }
 
 func checkContextPrefix(prefix string) error {

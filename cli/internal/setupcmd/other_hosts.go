@@ -1,14 +1,14 @@
-package cli
+package setupcmd
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
@@ -34,22 +34,19 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 	if !o.exist {
 		return o
 	}
-	if lacksCAKey(file) {
+	if configfile.LacksCAKey(file) {
 		o.warnings = []string{"this host lacks the CA key, so the change reaches no other host, and later updates exit with 1 while this host keeps it. " +
 			"Make the change on " + setup.ProbableKeyHolder(cfg.Host, peers)}
 		o.steps = []string{"First make the same change on the host with the CA key."}
 		return o
 	}
-	o.steps = []string{"Update the other hosts: kuberelay hosts update" + configFlag(file)}
+	o.steps = []string{"Update the other hosts: kuberelay hosts update" + configfile.Flag(file)}
 	return o
 }
 
-// lacksCAKey reports whether the CA key is known to be absent from the directory of a configuration file.
-func lacksCAKey(file string) bool { return authority.LacksKey(filepath.Dir(file)) }
-
 // statusWithRemovals returns the status of the running process. With an error, it has only the removed hosts.
 func statusWithRemovals(ctx context.Context, cfg *config.Configuration) (admin.Status, error) {
-	status, err := statusOf(ctx, cfg.Admin.ControlSocket)
+	status, err := control.StatusOf(ctx, cfg.Admin.ControlSocket)
 	if err != nil {
 		status.RemovedHosts = savedRemovals(cfg.StateFile)
 	}
@@ -59,7 +56,7 @@ func statusWithRemovals(ctx context.Context, cfg *config.Configuration) (admin.S
 // shareRecord is the advice after a certificate was issued on a host with the configuration in file.
 func shareRecord(file string) string {
 	return "the certificate works on all hosts already, but is on their record only once you run kuberelay hosts update" +
-		configFlag(file)
+		configfile.Flag(file)
 }
 
 // savedRemovals returns the removed hosts in a state file, for when no process can be asked.
@@ -80,7 +77,7 @@ func savedDecisions(stateFile string, kind gossip.DecisionKind) []gossip.Decisio
 
 // removedHosts returns the hosts that the host of a configuration file knows to be removed.
 func removedHosts(ctx context.Context, file string) []admin.RemovedHost {
-	cfg, err := readConfiguration(file)
+	cfg, err := configfile.Read(file)
 	if err != nil {
 		return nil // the caller reads the file too
 	}

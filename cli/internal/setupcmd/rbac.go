@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"bytes"
@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
@@ -50,7 +52,8 @@ type rbacFlags struct {
 	timeout                   time.Duration
 }
 
-func newRBAC(s streams) *cobra.Command {
+// NewRBAC returns the command kuberelay rbac.
+func NewRBAC(s command.Streams) *cobra.Command {
 	f := &rbacFlags{}
 	cmd := &cobra.Command{
 		Use:   "rbac [--config=FILE] [--cluster=NAME] [options]",
@@ -64,11 +67,11 @@ COMMAND --cluster=prod --credential=broker \
   --impersonation=constrained --subject=ServiceAccount:kube-system/kuberelay`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return f.run(cmd, s) },
 	}
-	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
-		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
+	command.AddGroup(cmd, "Options", func(fs *pflag.FlagSet) {
+		fs.StringVar(&f.file, "config", configfile.Default, "Path to the configuration file.")
 		fs.StringVar(&f.cluster, "cluster", "", "Name of the cluster. Can be omitted if there is only one.")
 		fs.StringVar(&f.credential, "credential", "",
 			"Print roles for this credential only. Default: all credentials and the kubeconfig's user.")
@@ -80,13 +83,13 @@ COMMAND --cluster=prod --credential=broker \
 			"Subject to bind the health check and discovery roles to. Default: the kubeconfig's user, as reported by the cluster.")
 		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout for each network operation.")
 	})
-	complete(cmd, "impersonation", "auto", "constrained", "legacy")
+	command.Complete(cmd, "impersonation", "auto", "constrained", "legacy")
 	for _, name := range []string{"subject", "probe-subject", "timeout"} {
-		complete(cmd, name)
+		command.Complete(cmd, name)
 	}
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
-	completeFromConfiguration(cmd, &f.file, "cluster", setup.ClusterNames)
-	completeFromConfiguration(cmd, &f.file, "credential", credentialNames)
+	configfile.Complete(cmd, &f.file, "cluster", setup.ClusterNames)
+	configfile.Complete(cmd, &f.file, "credential", credentialNames)
 	return cmd
 }
 
@@ -97,54 +100,54 @@ func credentialNames(c *config.Configuration) (names []string) {
 	return names
 }
 
-func (f *rbacFlags) run(cmd *cobra.Command, s streams) error {
+func (f *rbacFlags) run(cmd *cobra.Command, s command.Streams) error {
 	subjects, err := f.subjects()
 	if err != nil {
-		return newUsageError(cmd, err)
+		return command.NewUsageError(cmd, err)
 	}
-	cfg, err := readPermissions(f.file)
+	cfg, err := configfile.ReadPermissions(f.file)
 	if err != nil {
 		return err
 	}
-	restore, err := logErrorsOnly(s)
+	restore, err := command.LogErrorsOnly(s)
 	if err != nil {
 		return err
 	}
 	defer restore()
-	ctx, stop := untilSignal(cmd.Context())
+	ctx, stop := command.UntilSignal(cmd.Context())
 	defer stop()
 	text, err := f.manifests(ctx, s, cfg, subjects)
 	if err != nil {
 		return err
 	}
-	_, err = s.out.Write(text)
+	_, err = s.Out.Write(text)
 	return err
 }
 
 // manifests returns the roles, and writes the notes about them to standard error.
 func (f *rbacFlags) manifests(
-	ctx context.Context, s streams, cfg *config.Configuration, subjects [2]*rbac.Subject,
+	ctx context.Context, s command.Streams, cfg *config.Configuration, subjects [2]*rbac.Subject,
 ) (text []byte, err error) {
 	cluster, err := f.selectCluster(cfg)
 	if err != nil {
 		return nil, err
 	}
 	if refused := rbac.RefusedGrants(cfg, cluster.Name); refused != "" {
-		printWarnings(s, []string{refused})
+		command.PrintWarnings(s, []string{refused})
 	}
 	var notes []string
 	err = daemonuser.Of(f.file).Do(func() (err error) {
 		text, notes, err = f.render(ctx, cfg, cluster, subjects)
 		return err
 	})
-	if ended(ctx) {
+	if command.Ended(ctx) {
 		return nil, errors.New("interrupted")
 	}
 	if err != nil {
 		return nil, cmp.Or(needsSudo(f.file), err)
 	}
 	for _, note := range notes {
-		fmt.Fprintln(s.err, note)
+		fmt.Fprintln(s.Err, note)
 	}
 	return text, nil
 }
@@ -210,7 +213,7 @@ func (f *rbacFlags) render(
 	needsProbeUser := f.credential == "" && subjects[1] == nil
 	if f.impersonation == "auto" || len(unknown) > 0 || needsProbeUser {
 		b.who, lookupErr = doctor.Ask(ctx,
-			doctor.Options{File: f.file, Config: cfg, Version: version(), Timeout: f.timeout}, cluster, unknown)
+			doctor.Options{File: f.file, Config: cfg, Version: command.Version(), Timeout: f.timeout}, cluster, unknown)
 	}
 	if lookupErr != nil && f.impersonation == "auto" {
 		return nil, nil, fmt.Errorf("cannot detect whether cluster %s supports constrained impersonation (set --impersonation): %w",

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"bytes"
@@ -13,6 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
@@ -63,7 +66,8 @@ kuberelay's, are not renewed. If kuberelay cannot replace its own token or the
 CAs of the --kubeconfig's cluster, it renews the rest, says what is left, and
 exits with 1. If any other step fails, no file is replaced.`
 
-func newRenew(s streams) *cobra.Command {
+// NewRenew returns the command kuberelay renew.
+func NewRenew(s command.Streams) *cobra.Command {
 	var o setup.RenewOptions
 	var kubeconfig string
 	cmd := &cobra.Command{
@@ -79,15 +83,15 @@ kuberelay hosts update`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 1:
-				return newUsageError(cmd, errors.New("want at most one argument, the bundle"))
+				return command.NewUsageError(cmd, errors.New("want at most one argument, the bundle"))
 			case len(args) == 1 && (kubeconfig != "" || o.SelfSigned):
-				return newUsageError(cmd, errors.New("a bundle has the certificates and the token: leave out --kubeconfig and --replace-self-signed"))
+				return command.NewUsageError(cmd, errors.New("a bundle has the certificates and the token: leave out --kubeconfig and --replace-self-signed"))
 			case len(args) == 0 && o.WithConfig:
-				return newUsageError(cmd, errors.New("--with-config needs a bundle: name its file, or - for standard input"))
+				return command.NewUsageError(cmd, errors.New("--with-config needs a bundle: name its file, or - for standard input"))
 			case o.NewAuthority && (o.WithConfig || o.SelfSigned):
-				return newUsageError(cmd, errors.New("--new-authority cannot be combined with --with-config or --replace-self-signed: run one command after the other"))
+				return command.NewUsageError(cmd, errors.New("--new-authority cannot be combined with --with-config or --replace-self-signed: run one command after the other"))
 			case o.Context != "" && kubeconfig == "":
-				return newUsageError(cmd, errors.New("--context needs --kubeconfig"))
+				return command.NewUsageError(cmd, errors.New("--context needs --kubeconfig"))
 			case len(args) == 1:
 				bundle, err := receiveBundle(args[0])
 				if err != nil {
@@ -98,13 +102,13 @@ kuberelay hosts update`,
 				}
 				o.Bundle = bytes.NewReader(bundle)
 			case kubeconfig != "":
-				o.Admin = adminKubeconfig(kubeconfig, o.Context)
+				o.Admin = connection.AdminKubeconfig(kubeconfig, o.Context)
 			}
 			return renew(cmd, s, o)
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&o.Config, "config", configfile.Default, "Path to the configuration file.")
 	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig, to request a new token; "+
 		"after init --own-credentials, to any user's. Default: the token is not renewed.")
 	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
@@ -114,29 +118,29 @@ kuberelay hosts update`,
 		"If true, replace a self-signed certificate with one issued by the installation's CA. Its clients then need a new kubeconfig.")
 	fs.BoolVar(&o.NewAuthority, "new-authority", false,
 		"If true, replace the installation's CA with a new one, or with the CA in BUNDLE. Every user then needs a new kubeconfig.")
-	complete(cmd, "context")
+	command.Complete(cmd, "context")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
 
-func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
+func renew(cmd *cobra.Command, s command.Streams, o setup.RenewOptions) error {
 	creates := o.NewAuthority && o.Bundle == nil
 	if o.NewAuthority {
-		if err := announceNewAuthority(cmd.Context(), s.err, o.Config, !creates); err != nil {
+		if err := announceNewAuthority(cmd.Context(), s.Err, o.Config, !creates); err != nil {
 			return err
 		}
 	}
 	if creates && term.IsTerminal(int(os.Stdin.Fd())) {
-		if err := confirmNewAuthority(os.Stdin, s.err); err != nil {
+		if err := confirmNewAuthority(os.Stdin, s.Err); err != nil {
 			return err
 		}
 	}
-	restore, err := logErrorsOnly(s)
+	restore, err := command.LogErrorsOnly(s)
 	if err != nil {
 		return err
 	}
 	defer restore()
-	ctx, stop := rollBackOnSignal(cmd.Context())
+	ctx, stop := command.RollBackOnSignal(cmd.Context())
 	defer stop()
 	o.ForClients = localKubeconfig(ctx)
 	o.TrustFor = defaultTrust
@@ -158,7 +162,7 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	case o.Bundle == nil:
 		text += afterRenewal(ctx, o.Config)
 	}
-	writeOutcome(s, r.Warnings, text)
+	command.WriteOutcome(s, r.Warnings, text)
 	if o.WithConfig {
 		err = useConfiguration(ctx, s, o.Config)
 	}
@@ -169,8 +173,8 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	case r.Kept.IsEmpty():
 		return err
 	case err == nil && r.Report != nil:
-		_, err = s.out.Write(r.Report)
-		return cmp.Or(err, errNo)
+		_, err = s.Out.Write(r.Report)
+		return cmp.Or(err, command.ErrNo)
 	}
 	return errors.Join(err, explainKept(r.Kept, o.Config))
 }
@@ -184,21 +188,21 @@ func explainKept(kept history.Kept, file string) error {
 }
 
 // replyToQuestion tells kuberelay hosts update on another host which updates this one has.
-func replyToQuestion(ctx context.Context, s streams, file string) error {
+func replyToQuestion(ctx context.Context, s command.Streams, file string) error {
 	reply, warnings, err := setup.ReplyToQuestion(ctx, file)
 	if err != nil {
 		return err
 	}
-	printWarnings(s, warnings)
+	command.PrintWarnings(s, warnings)
 	reply.Removed = removedHosts(ctx, file)
-	_, err = s.out.Write(reply.Encode())
+	_, err = s.Out.Write(reply.Encode())
 	return err
 }
 
 // afterRenewal says how to renew the other hosts from this one, if it can do that.
 func afterRenewal(ctx context.Context, file string) string {
-	cfg, err := readConfiguration(file)
-	if err != nil || lacksCAKey(file) {
+	cfg, err := configfile.Read(file)
+	if err != nil || configfile.LacksCAKey(file) {
 		return ""
 	}
 	return nextSteps(otherHostsOf(ctx, cfg, file).steps)

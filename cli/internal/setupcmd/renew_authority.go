@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"bufio"
@@ -9,26 +9,28 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // announceNewAuthority says what a new CA breaks, before anything is changed.
 func announceNewAuthority(ctx context.Context, out io.Writer, file string, fromBundle bool) error {
-	cfg, err := readConfiguration(file)
+	cfg, err := configfile.Read(file)
 	if err != nil {
 		return err
 	}
 	text := "This replaces the installation's CA immediately. Every kubeconfig for it must then be replaced,\n" +
 		"even one with a token or a login, because it trusts the old CA. Users' certificates stop working.\n"
-	if lacksCAKey(file) && fromBundle { // the sender has listed the certificates
+	if configfile.LacksCAKey(file) && fromBundle { // the sender has listed the certificates
 		_, err = io.WriteString(out, text+"\n")
 		return err
 	}
-	if lacksCAKey(file) {
+	if configfile.LacksCAKey(file) {
 		text += "This host does not have the old CA key. From now on, it is the one that issues certificates and bundles.\n"
 	}
-	all, readErr := recordedCertificates(ctx, cfg, file)
+	all, readErr := control.RecordedCertificates(ctx, cfg, file)
 	if readErr != nil {
 		text += "warning: " + message.OneLine(readErr.Error()) + "\n"
 	}
@@ -38,7 +40,7 @@ func announceNewAuthority(ctx context.Context, out io.Writer, file string, fromB
 		return c.State == issued.Expired || c.State == issued.Revoked
 	})
 	if len(all) > 0 {
-		text += "These certificates are on record:\n\n" + certificatesTable(all)
+		text += "These certificates are on record:\n\n" + control.CertificatesTable(all)
 	}
 	_, err = io.WriteString(out, text+"\n")
 	return err
@@ -56,11 +58,11 @@ func confirmNewAuthority(in io.Reader, out io.Writer) error {
 // afterNewAuthority says what is left to do on the host that has created the CA.
 func afterNewAuthority(file string) string {
 	text := "\nLeft to do:\n"
-	if cfg, err := readConfiguration(file); err == nil && cfg.Host != nil {
+	if cfg, err := configfile.Read(file); err == nil && cfg.Host != nil {
 		text += "- Give every other host the new CA. Until then, it accepts the old certificates:\n" +
-			"    kuberelay hosts update --new-authority" + configFlag(file) + "\n"
+			"    kuberelay hosts update --new-authority" + configfile.Flag(file) + "\n"
 	}
 	return text + "- Give every user a new kubeconfig. The second command is for those with a token:\n" +
-		"    kuberelay kubeconfig --client=NAME" + configFlag(file) + "\n" +
-		"    kuberelay users reissue NAME --write-kubeconfig=FILE" + configFlag(file) + "\n"
+		"    kuberelay kubeconfig --client=NAME" + configfile.Flag(file) + "\n" +
+		"    kuberelay users reissue NAME --write-kubeconfig=FILE" + configfile.Flag(file) + "\n"
 }

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -11,6 +11,9 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
@@ -22,16 +25,16 @@ import (
 
 // useConfiguration reloads the process of a configuration file that a bundle has replaced, or checks that it can
 // start. A running process is the better judge, because it may have another PATH than this command.
-func useConfiguration(ctx context.Context, s streams, file string) error {
-	cfg, err := readConfiguration(file)
+func useConfiguration(ctx context.Context, s command.Streams, file string) error {
+	cfg, err := configfile.Read(file)
 	if err != nil {
 		return err
 	}
-	if _, err := statusOf(ctx, cfg.Admin.ControlSocket); !errors.Is(err, admin.ErrNotRunning) {
-		return reloadIfRunning(ctx, s, file)
+	if _, err := control.StatusOf(ctx, cfg.Admin.ControlSocket); !errors.Is(err, admin.ErrNotRunning) {
+		return control.ReloadIfRunning(ctx, s, file)
 	}
 	if !setup.CanCheckStart(file, cfg) {
-		printWarnings(s, []string{"kuberelay is stopped, and only its service can tell whether it can read its secrets: start it"})
+		command.PrintWarnings(s, []string{"kuberelay is stopped, and only its service can tell whether it can read its secrets: start it"})
 		return nil
 	}
 	unseen, err := checkStart(file)
@@ -42,7 +45,7 @@ func useConfiguration(ctx context.Context, s streams, file string) error {
 		return fmt.Errorf("the files are written, but kuberelay is stopped on this host, and cannot start with them: %w", err)
 	}
 	if len(unseen) > 0 {
-		printWarnings(s, []string{"kuberelay is stopped, and this command's PATH lacks " + message.List(unseen) +
+		command.PrintWarnings(s, []string{"kuberelay is stopped, and this command's PATH lacks " + message.List(unseen) +
 			": before you start kuberelay, make sure that the PATH of its service has each plugin"})
 	}
 	return nil

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"errors"
@@ -13,6 +13,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/process"
 	sdnotify "github.com/kuberelay/kuberelay/cli/internal/sdnotify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
@@ -39,15 +42,15 @@ const serveExample = `# Check a configuration, then serve it
 kuberelay check --config=/etc/kuberelay/config.yaml
 COMMAND --config=/etc/kuberelay/config.yaml`
 
-// newServe returns the command that runs the daemon of a configuration file.
-func newServe(s streams) *cobra.Command {
-	file := defaultConfig
+// NewServe returns the command that runs the daemon of a configuration file.
+func NewServe(s command.Streams) *cobra.Command {
+	file := configfile.Default
 	cmd := &cobra.Command{
 		Use:                   "serve [--config=FILE]",
 		Short:                 "Run the daemon, with per-client credentials and policies",
 		Long:                  serveLong,
 		Example:               serveExample,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE:                  func(*cobra.Command, []string) error { return runServe(s, file) },
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -58,15 +61,15 @@ func newServe(s streams) *cobra.Command {
 
 // runServe serves until a signal stops it. Once all listeners are bound, it prints one line for each.
 // The lines go to standard output, or to standard error if the audit log uses standard output.
-func runServe(s streams, file string) (err error) {
+func runServe(s command.Streams, file string) (err error) {
 	defer sigpipe.Catch().Release() // an audit log on standard output overrides this
-	releaseReloads := holdReloads()
+	releaseReloads := process.HoldReloads()
 	defer releaseReloads()
-	manager := serviceManager{log: zap.NewNop()}
-	if manager.to, err = sdnotify.Systemd(); err != nil {
+	manager := process.ServiceManager{Log: zap.NewNop()}
+	if manager.To, err = sdnotify.Systemd(); err != nil {
 		return err
 	}
-	defer func() { manager.died(err) }()
+	defer func() { manager.Died(err) }()
 	cfg, err := loadServed(file, config.LoadLenient)
 	if err != nil {
 		if _, missing := os.Stat(file); errors.Is(missing, fs.ErrNotExist) {
@@ -74,31 +77,31 @@ func runServe(s streams, file string) (err error) {
 		}
 		return err
 	}
-	log, level, restore, err := openLog(s, cfg, append(cfg.Warnings(time.Now()), readiness.Warnings(cfg)...))
+	log, level, restore, err := process.OpenLog(s, cfg, append(cfg.Warnings(time.Now()), readiness.Warnings(cfg)...))
 	if err != nil {
 		return err
 	}
 	defer restore()
-	manager.log = log
+	manager.Log = log
 	inherited, err := listen.Systemd()
 	if err != nil {
 		return err
 	}
-	traces := newTraces(log)
-	p := program{
-		config: cfg, log: log, manager: manager, reloads: true, releaseReloads: releaseReloads,
-		options: daemon.Options{
-			Log: log, Level: level, Version: version(),
+	traces := process.NewTraces(log)
+	p := process.Program{
+		Config: cfg, Log: log, Manager: manager, Reloads: true, ReleaseReloads: releaseReloads,
+		Options: daemon.Options{
+			Log: log, Level: level, Version: command.Version(),
 			ConfigFile:        file,
 			Load:              func() (*config.Configuration, error) { return loadServed(file, config.LoadForReload) },
 			Inherited:         inherited,
 			SigningKeyFileFor: signingKeyFile,
-			Tracing:           traces.forRequests(),
+			Tracing:           traces.ForRequests(),
 		},
-		served: func(d *daemon.Daemon) error {
-			out := s.out
+		Served: func(d *daemon.Daemon) error {
+			out := s.Out
 			if cfg.Audit.File == audit.StandardOutput {
-				out = s.err
+				out = s.Err
 			}
 			var lines strings.Builder // one write, because a reader may end after the first line
 			for _, l := range cfg.Listeners {
@@ -108,11 +111,11 @@ func runServe(s streams, file string) (err error) {
 			return err
 		},
 	}
-	err = p.run()
+	err = p.Run()
 	if neterr.Of(err) == neterr.AddressInUse {
-		err = fmt.Errorf("%w; to see whether kuberelay is already running: kuberelay status%s", err, configFlag(file))
+		err = fmt.Errorf("%w; to see whether kuberelay is already running: kuberelay status%s", err, configfile.Flag(file))
 	}
-	return traces.end(err)
+	return traces.End(err)
 }
 
 // loadServed reads the configuration file. If it names no state file, systemd's

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"fmt"
@@ -6,10 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-func newToken(s streams) *cobra.Command {
+// NewToken returns the command kuberelay token.
+func NewToken(s command.Streams) *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
 		Use:   "token [--name=CLIENT]",
@@ -25,14 +27,14 @@ replace a leaked token, "kuberelay users reissue".`,
 COMMAND --name=alice`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(*cobra.Command, []string) error {
 			token, sum := identify.NewToken()
 			client := "the client"
 			if name != "" {
 				client = message.OneLine(name)
 			}
-			_, err := fmt.Fprintf(s.out, `Token for %s alone; it is shown only once:
+			_, err := fmt.Fprintf(s.Out, `Token for %s alone; it is shown only once:
   %s
 
 For match of %s in the configuration; add expires if the token should expire:
@@ -42,6 +44,6 @@ For match of %s in the configuration; add expires if the token should expire:
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "Name of the client, to mention in the output.")
-	complete(cmd, "name")
+	command.Complete(cmd, "name")
 	return cmd
 }

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"cmp"
@@ -9,6 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/install/rbac"
@@ -50,7 +53,7 @@ another user name than the stored one, unless you pass --same-person.
 A new user is refused while an earlier certificate with that name could still
 work. Revoke that certificate, or pass --same-person.`
 
-func newUsersAdd(s streams) *cobra.Command {
+func newUsersAdd(s command.Streams) *cobra.Command {
 	var o setup.UserOptions
 	var kubeconfig userKubeconfig
 	cmd := &cobra.Command{
@@ -76,11 +79,11 @@ COMMAND dave --credential-from=/home/dave/.kube/config
 COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  exactly("NAME"),
+		Args:                  command.Exactly("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
 			if err := checkUserFlags(cmd, o, &kubeconfig); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			o.Auth = setup.Auth(kubeconfig.auth)
 			o.TokenSHA256 = kubeconfig.tokenSHA256
@@ -89,7 +92,7 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 	}
 	kubeconfig.addFlags(cmd, "How a new user on another machine authenticates: certificate, or token for a program. Default: as a Unix user.")
 	fs := cmd.Flags()
-	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&o.Config, "config", configfile.Default, "Path to the configuration file.")
 	fs.StringVar(&o.Cluster, "cluster", "", "Name of the cluster. Can be omitted if there is only one.")
 	fs.StringVar(&o.CredentialFrom, "credential-from", "", "Path to a kubeconfig with the user's own token or "+
 		"client certificate. Default: impersonate the user.")
@@ -103,10 +106,10 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 		"otherwise the policy that all impersonated users have, or else read-only. A person does not get a policy that only programs have.")
 	fs.StringVar(&o.ClusterRole, "cluster-role", "", "ClusterRole to bind an impersonated user to, such as view. "+
 		"Default: none; only the user's existing role bindings apply.")
-	complete(cmd, "cluster-role", "view", "edit", "admin")
-	complete(cmd, "context")
-	completeFromConfiguration(cmd, &o.Config, "cluster", setup.ClusterNames)
-	completeFromConfiguration(cmd, &o.Config, "policy", setup.PolicyNames)
+	command.Complete(cmd, "cluster-role", "view", "edit", "admin")
+	command.Complete(cmd, "context")
+	configfile.Complete(cmd, &o.Config, "cluster", setup.ClusterNames)
+	configfile.Complete(cmd, &o.Config, "policy", setup.PolicyNames)
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
@@ -137,13 +140,13 @@ func checkUserFlags(cmd *cobra.Command, o setup.UserOptions, kubeconfig *userKub
 	return nil
 }
 
-func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *userKubeconfig) error {
-	restore, err := logErrorsOnly(s)
+func addUser(cmd *cobra.Command, s command.Streams, o setup.UserOptions, kubeconfig *userKubeconfig) error {
+	restore, err := command.LogErrorsOnly(s)
 	if err != nil {
 		return err
 	}
 	defer restore()
-	ctx, stop := rollBackOnSignal(cmd.Context())
+	ctx, stop := command.RollBackOnSignal(cmd.Context())
 	defer stop()
 	o.PrintRoles = func(r *setup.AddedUser) error { return printUserRoles(ctx, s, r, o.ClusterRole) }
 	o.Issue = func(r *setup.AddedUser) (string, error) {
@@ -158,14 +161,14 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *use
 	}
 	others := otherHostsOf(ctx, r.Configuration, cmp.Or(r.Original, r.Config))
 	revoked := revokedNameWarnings(ctx, r.Configuration, r.Config, r.Client)
-	writeOutcome(s, slices.Concat(r.Warnings, kubeconfig.warnings, revoked, others.warnings), addedUser(o, r, kubeconfig, others))
-	return reloadUnlessCopy(ctx, s, r.Config, r.Original)
+	command.WriteOutcome(s, slices.Concat(r.Warnings, kubeconfig.warnings, revoked, others.warnings), addedUser(o, r, kubeconfig, others))
+	return control.ReloadUnlessCopy(ctx, s, r.Config, r.Original)
 }
 
 // revokedNameWarnings warns of each revocation that refuses a client of the configuration in file, such as that of a
 // removed client.
 func revokedNameWarnings(ctx context.Context, cfg *config.Configuration, file, client string) (warnings []string) {
-	status, _ := statusOf(ctx, cfg.Admin.ControlSocket) // only a running kuberelay can tell
+	status, _ := control.StatusOf(ctx, cfg.Admin.ControlSocket) // only a running kuberelay can tell
 	names, err := doctor.RevocationsOfClient(ctx, cfg, status.Clients, client)
 	if err != nil {
 		return []string{fmt.Sprintf("cannot tell whether the user is revoked: %v: see kuberelay status", err)}
@@ -173,18 +176,18 @@ func revokedNameWarnings(ctx context.Context, cfg *config.Configuration, file, c
 	for _, name := range names {
 		warnings = append(warnings, fmt.Sprintf("the name %s is still revoked, which refuses some or all of the user's credentials: "+
 			"if that is no longer needed for anybody, run kuberelay revoke %[1]s --lift%s",
-			message.ShellWord(name), configFlag(file)))
+			message.ShellWord(name), configfile.Flag(file)))
 	}
 	return warnings
 }
 
 // printUserRoles prints what kuberelay rbac will print, and the user's binding to a ClusterRole, if any.
-func printUserRoles(ctx context.Context, s streams, r *setup.AddedUser, clusterRole string) error {
+func printUserRoles(ctx context.Context, s command.Streams, r *setup.AddedUser, clusterRole string) error {
 	f := &rbacFlags{file: r.Config, cluster: r.Cluster, impersonation: "auto", timeout: doctor.DefaultTimeout}
 	text, err := f.manifests(ctx, s, r.Configuration, [2]*rbac.Subject{})
 	if err != nil { // unwrap it, because the outer message suggests flags of kuberelay rbac
 		return fmt.Errorf("cannot print the roles for the cluster %s, so nothing was changed: %w\nRun kuberelay doctor%s",
-			r.Cluster, cmp.Or(errors.Unwrap(err), err), configFlag(r.Config))
+			r.Cluster, cmp.Or(errors.Unwrap(err), err), configfile.Flag(r.Config))
 	}
 	if clusterRole != "" {
 		name := rbac.Name(r.Configuration, "kuberelay-user:"+r.Client+":"+clusterRole)
@@ -194,7 +197,7 @@ func printUserRoles(ctx context.Context, s streams, r *setup.AddedUser, clusterR
 		}
 		text = slices.Concat(text, []byte("---\n# The user's permissions. They also apply without kuberelay.\n"), binding)
 	}
-	return printTo(s.out)(text)
+	return command.PrintTo(s.Out)(text)
 }
 
 // addedUser says what was added, and what to do next.
@@ -235,8 +238,8 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, kubeconfig *userKubeconf
 
 // howToReplaceKubeconfig says how a user gets a kubeconfig with a context for each cluster.
 func howToReplaceKubeconfig(r *setup.AddedUser) string {
-	flag := configFlag(r.Config)
-	if _, err := commonNameOf(r.Configuration, r.Client); err == nil {
+	flag := configfile.Flag(r.Config)
+	if _, err := configfile.CommonNameOf(r.Configuration, r.Client); err == nil {
 		return fmt.Sprintf("print a new one: kuberelay kubeconfig --client=%s%s > FILE", message.ShellWord(r.Client), flag)
 	}
 	return fmt.Sprintf("write a new one, which revokes the present token at once: kuberelay users reissue %s --write-kubeconfig=FILE%s",

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
@@ -25,7 +27,7 @@ import (
 func certificatesOf(
 	ctx context.Context, cfg *config.Configuration, file string, names ...string,
 ) ([]issued.Certificate, error) {
-	all, err := recordedCertificates(ctx, cfg, file)
+	all, err := control.RecordedCertificates(ctx, cfg, file)
 	all = slices.DeleteFunc(all, func(c issued.Certificate) bool {
 		return c.State == issued.Expired || !slices.Contains(names, c.CommonName)
 	})
@@ -61,14 +63,14 @@ func revocationAdvice(ctx context.Context, cfg *config.Configuration, file strin
 	var commands strings.Builder
 	for _, c := range all {
 		if c.State != issued.Untrusted && (c.State != issued.Revoked || !c.RevokedUntil.IsZero()) {
-			fmt.Fprintf(&commands, "  kuberelay revoke %s%s\n", c.Name, configFlag(file))
+			fmt.Fprintf(&commands, "  kuberelay revoke %s%s\n", c.Name, configfile.Flag(file))
 		}
 	}
 	if commands.Len() == 0 {
 		return ""
 	}
 	step := "Revoke these:"
-	if _, err := statusOf(ctx, cfg.Admin.ControlSocket); errors.Is(err, admin.ErrNotRunning) {
+	if _, err := control.StatusOf(ctx, cfg.Admin.ControlSocket); errors.Is(err, admin.ErrNotRunning) {
 		step = "kuberelay is not running, so this command cannot tell which are revoked. Start it, and revoke any that are not:"
 	} else if err != nil {
 		step = fmt.Sprintf("This command cannot ask kuberelay which are revoked: %v\nCorrect that, and revoke any that are not:", err)
@@ -80,14 +82,14 @@ func revocationAdvice(ctx context.Context, cfg *config.Configuration, file strin
 // missingRecordWarnings warns on a host that may accept client certificates which it has not issued.
 func missingRecordWarnings(cfg *config.Configuration, file, name string) []string {
 	others, err := clientCAs(cfg)
-	if own, noCA := authority.ReadChain(filepath.Join(filepath.Dir(file), authority.CertFile)); noCA == nil && !lacksCAKey(file) {
+	if own, noCA := authority.ReadChain(filepath.Join(filepath.Dir(file), authority.CertFile)); noCA == nil && !configfile.LacksCAKey(file) {
 		others = slices.DeleteFunc(others, own[0].Equal)
 	}
 	if err == nil && len(others) == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("this host cannot tell which certificates have the name %q. "+
-		"They work for any client that matches that name, so revoke those of a removed user. %s", name, unrecordedHint(file))}
+		"They work for any client that matches that name, so revoke those of a removed user. %s", name, control.UnrecordedHint(file))}
 }
 
 // checkEarlierCertificates refuses a new client while an earlier, unexpired certificate with its name may work.
@@ -100,7 +102,7 @@ func checkEarlierCertificates(ctx context.Context, r *setup.AddedUser) error {
 	all, err := certificatesOf(ctx, r.Configuration, r.Config, r.Name)
 	if advice := revocationAdvice(ctx, r.Configuration, r.Config, all); advice != "" {
 		return errors.Join(err, fmt.Errorf("an earlier certificate has the name %q, so nothing was changed:\n%s%s"+
-			"Then try again. %s", r.Name, certificatesTable(all), advice, override))
+			"Then try again. %s", r.Name, control.CertificatesTable(all), advice, override))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot tell whether an earlier certificate has the name %q, so nothing was changed: %w\n%s",
@@ -117,7 +119,7 @@ func remainingCertificates(ctx context.Context, r *setup.RemovedUser) (text stri
 		r.Warnings = append(r.Warnings, "cannot check all of the user's certificates: "+message.OneLine(err.Error()))
 	}
 	if len(all) > 0 {
-		text = "These certificates of the user have not expired:\n" + certificatesTable(all)
+		text = "These certificates of the user have not expired:\n" + control.CertificatesTable(all)
 	}
 	return text + revocationAdvice(ctx, r.Configuration, r.Config, all)
 }

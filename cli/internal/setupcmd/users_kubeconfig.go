@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
@@ -46,8 +47,8 @@ func (k *userKubeconfig) addFlags(cmd *cobra.Command, authHelp string) {
 	cmd.Flags().StringVar(&k.path, "write-kubeconfig", "", "Path of the user's new kubeconfig, which must not exist yet.")
 	cmd.Flags().DurationVar(&k.lifetime, "valid-for", defaultLifetime, "Lifetime of the new certificate. Not for a token.")
 	addContextPrefixFlag(cmd, &k.prefix)
-	complete(cmd, "valid-for")
-	complete(cmd, "auth", string(setup.AuthCertificate), string(setup.AuthToken))
+	command.Complete(cmd, "valid-for")
+	command.Complete(cmd, "auth", string(setup.AuthCertificate), string(setup.AuthToken))
 }
 
 // prepare checks the flags, and generates the token.

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"cmp"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -27,7 +29,7 @@ Run it as root on a host to see the user name and expiry of stored credentials.
 It does not contact the cluster. To check that the cluster still accepts each
 credential, run "kuberelay doctor".`
 
-func newUsersList(s streams) *cobra.Command {
+func newUsersList(s command.Streams) *cobra.Command {
 	var file, output string
 	cmd := &cobra.Command{
 		Use:   "list [--config=FILE] [-o json]",
@@ -39,21 +41,21 @@ func newUsersList(s streams) *cobra.Command {
 COMMAND -o json | jq -r '.users[] | select(.kind == "user").name'`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if output != "table" && output != "json" {
-				return newUsageError(cmd, fmt.Errorf("--output %q: want table or json", output))
+				return command.NewUsageError(cmd, fmt.Errorf("--output %q: want table or json", output))
 			}
-			cfg, err := readPermissions(file)
+			cfg, err := configfile.ReadPermissions(file)
 			if err != nil {
 				return err
 			}
 			return listUsers(s, setup.AllGrants(cfg), output)
 		},
 	}
-	cmd.Flags().StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().StringVar(&file, "config", configfile.Default, "Path to the configuration file.")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "Output format. One of (table|json).")
-	complete(cmd, "output", "table", "json")
+	command.Complete(cmd, "output", "table", "json")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
@@ -97,9 +99,9 @@ func listedGrantOf(u *setup.User) listedGrant {
 	return g
 }
 
-func listUsers(s streams, users []setup.User, output string) error {
+func listUsers(s command.Streams, users []setup.User, output string) error {
 	if slices.ContainsFunc(users, func(u setup.User) bool { return u.File != "" && u.Stored == nil }) {
-		fmt.Fprintln(s.err, "warning: some credentials cannot be read: use sudo on a kuberelay host, or see what kuberelay check reports")
+		fmt.Fprintln(s.Err, "warning: some credentials cannot be read: use sudo on a kuberelay host, or see what kuberelay check reports")
 	}
 	grants := make([]listedGrant, len(users))
 	for i := range users {
@@ -107,15 +109,15 @@ func listUsers(s streams, users []setup.User, output string) error {
 	}
 	switch {
 	case output == "json":
-		e := json.NewEncoder(s.out)
+		e := json.NewEncoder(s.Out)
 		e.SetIndent("", "  ")
 		e.SetEscapeHTML(false)
 		return e.Encode(map[string]any{"users": grants})
 	case len(grants) == 0:
-		writeOutcome(s, nil, "There are no users. Add one with kuberelay users add.\n")
+		command.WriteOutcome(s, nil, "There are no users. Add one with kuberelay users add.\n")
 		return nil
 	}
-	return writeUsersTable(s.out, grants)
+	return writeUsersTable(s.Out, grants)
 }
 
 func writeUsersTable(out io.Writer, grants []listedGrant) error {

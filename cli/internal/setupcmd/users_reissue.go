@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"context"
@@ -9,6 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 )
@@ -30,7 +33,7 @@ they are on record. The command exits with 1 if it has reason to think that one
 still works, or if a restart would end the revocations. To renew a certificate
 without revoking the earlier ones, use "kuberelay kubeconfig --client".`
 
-func newUsersReissue(s streams) *cobra.Command {
+func newUsersReissue(s command.Streams) *cobra.Command {
 	var o setup.ReissueOptions
 	kubeconfig := userKubeconfig{replaces: true}
 	cmd := &cobra.Command{
@@ -45,24 +48,24 @@ kuberelay hosts update
 COMMAND ci --write-kubeconfig=ci.kubeconfig
 kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("NAME"),
+		Args:                  command.Exactly("NAME"),
 		ValidArgsFunction:     completeUser(&o.Config),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := kubeconfig.prepare(cmd); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			o.Name = args[0]
 			return reissueUser(cmd.Context(), s, o, &kubeconfig)
 		},
 	}
-	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().StringVar(&o.Config, "config", configfile.Default, "Path to the configuration file.")
 	kubeconfig.addFlags(cmd, "Kind of the new credential, for a user who has both: certificate or token. Default: the kind that the user has.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
 
-func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubeconfig *userKubeconfig) error {
-	ctx, stop := rollBackOnSignal(ctx)
+func reissueUser(ctx context.Context, s command.Streams, o setup.ReissueOptions, kubeconfig *userKubeconfig) error {
+	ctx, stop := command.RollBackOnSignal(ctx)
 	defer stop()
 	earlier := userRevocation{reason: "replaced by kuberelay users reissue", replaces: true}
 	defer earlier.close()
@@ -94,12 +97,12 @@ func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubecon
 		kubeconfig.notes = append(kubeconfig.notes, shareRecord(r.Config))
 		steps = nil
 	}
-	writeOutcome(s, warnings, kubeconfig.describe()+nextSteps(append(steps, kubeconfig.handOver(name))))
+	command.WriteOutcome(s, warnings, kubeconfig.describe()+nextSteps(append(steps, kubeconfig.handOver(name))))
 	problem := earlier.incomplete()
 	if !r.Edited {
 		return problem
 	}
-	return errors.Join(reloadIfRunning(ctx, s, r.Config), problem)
+	return errors.Join(control.ReloadIfRunning(ctx, s, r.Config), problem)
 }
 
 // remainingLoginWarnings names the ways in which a thief may still authenticate as a client.

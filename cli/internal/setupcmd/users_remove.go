@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"cmp"
@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/rbac"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
@@ -32,7 +35,7 @@ Run this command as root on the host with the CA key. It does not contact the
 cluster. Instead, it prints what you should delete there, and the user's
 approver entries.`
 
-func newUsersRemove(s streams) *cobra.Command {
+func newUsersRemove(s command.Streams) *cobra.Command {
 	var o setup.RemoveUserOptions
 	var revoke bool
 	cmd := &cobra.Command{
@@ -43,10 +46,10 @@ func newUsersRemove(s streams) *cobra.Command {
 COMMAND carol --revoke
 kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
-		Args:                  exactly("NAME"),
+		Args:                  command.Exactly("NAME"),
 		ValidArgsFunction:     completeUser(&o.Config),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, stop := rollBackOnSignal(cmd.Context())
+			ctx, stop := command.RollBackOnSignal(cmd.Context())
 			defer stop()
 			o.Name = args[0]
 			if revoke {
@@ -55,24 +58,24 @@ kuberelay hosts update`,
 			return removeUser(ctx, s, o)
 		},
 	}
-	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().StringVar(&o.Config, "config", configfile.Default, "Path to the configuration file.")
 	cmd.Flags().BoolVar(&revoke, "revoke", false, "If true, first revoke the user's name, certificates and tokens on all hosts.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
 
-func removeUser(ctx context.Context, s streams, o setup.RemoveUserOptions) error {
+func removeUser(ctx context.Context, s command.Streams, o setup.RemoveUserOptions) error {
 	r, err := setup.RemoveUser(ctx, o)
 	if err != nil {
 		return err
 	}
 	certificates := remainingCertificates(ctx, &r)
 	others := otherHostsOf(ctx, r.Configuration, cmp.Or(r.Original, r.Config))
-	writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates)
-	return errors.Join(reloadUnlessCopy(ctx, s, r.Config, r.Original), undecidedError(r.Deletion, r.Config))
+	command.WriteOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates)
+	return errors.Join(control.ReloadUnlessCopy(ctx, s, r.Config, r.Original), control.UndecidedError(r.Deletion, r.Config))
 }
 
-func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptions) error {
+func revokeAndRemoveUser(ctx context.Context, s command.Streams, o setup.RemoveUserOptions) error {
 	leaver := userRevocation{reason: "removed by kuberelay users remove"}
 	defer leaver.close()
 	o.Revoke = func(r *setup.RemovedUser, before *config.Configuration, client *config.Client) error {
@@ -92,13 +95,13 @@ func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptio
 	r, err := setup.RemoveUser(ctx, o)
 	if err != nil && r.Client != "" && leaver.done == nil {
 		return fmt.Errorf("%w\nNothing was revoked. To lock the user out now, run this on any host where kuberelay runs: kuberelay revoke %s%s",
-			err, message.ShellWord(r.Client), configFlag(r.Config))
+			err, message.ShellWord(r.Client), configfile.Flag(r.Config))
 	}
 	if err != nil {
 		return err
 	}
-	writeOutcome(s, append(r.Warnings, leaver.warnings...), removedUser(ctx, r, otherHostsOf(ctx, r.Configuration, r.Config)))
-	return errors.Join(reloadIfRunning(ctx, s, r.Config), leaver.incomplete(), undecidedError(r.Deletion, r.Config))
+	command.WriteOutcome(s, append(r.Warnings, leaver.warnings...), removedUser(ctx, r, otherHostsOf(ctx, r.Configuration, r.Config)))
+	return errors.Join(control.ReloadIfRunning(ctx, s, r.Config), leaver.incomplete(), control.UndecidedError(r.Deletion, r.Config))
 }
 
 // removedUser says what was removed, and what is left to do.
@@ -124,7 +127,7 @@ func removedUser(ctx context.Context, r setup.RemovedUser, others otherHosts) st
 
 // revokeAdvice says how to lock the user out of the other hosts, unless their client is revoked without an end.
 func revokeAdvice(ctx context.Context, r setup.RemovedUser) string {
-	status, err := statusOf(ctx, r.Configuration.Admin.ControlSocket)
+	status, err := control.StatusOf(ctx, r.Configuration.Admin.ControlSocket)
 	if slices.ContainsFunc(status.Clients, func(c admin.ClientStatus) bool {
 		return c.Name == r.Client && c.Revoked && c.RevokedUntil.IsZero()
 	}) {
@@ -135,7 +138,7 @@ func revokeAdvice(ctx context.Context, r setup.RemovedUser) string {
 		where = ", on one of those, because kuberelay does not respond here"
 	}
 	return fmt.Sprintf("The other hosts still serve %s until they are updated. If the user is leaving, lock them out of all hosts now%s:\n"+
-		"  kuberelay revoke %s%s\n", r.Grants[0].Name, where, message.ShellWord(r.Client), configFlag(cmp.Or(r.Original, r.Config)))
+		"  kuberelay revoke %s%s\n", r.Grants[0].Name, where, message.ShellWord(r.Client), configfile.Flag(cmp.Or(r.Original, r.Config)))
 }
 
 // cleanUpGrant returns the steps that remove what is left of a grant in its cluster.
@@ -149,7 +152,7 @@ func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
 	inUse := hasGrant(r.Configuration, u.Cluster, func(g config.Grant) bool { return g.Credential == u.Credential })
 	switch {
 	case u.Impersonate.User != "":
-		command := "kuberelay rbac --cluster=" + u.Cluster + configFlag(r.Config) + " | " + kubectl + "apply -f -"
+		command := "kuberelay rbac --cluster=" + u.Cluster + configfile.Flag(r.Config) + " | " + kubectl + "apply -f -"
 		if !inUse { // kuberelay rbac would print no role that replaces the present one
 			command = kubectl + "delete clusterrolebinding,clusterrole " +
 				rbac.Name(r.Configuration, "kuberelay:"+u.Credential)

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"cmp"
@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/configfile"
+	"github.com/kuberelay/kuberelay/cli/internal/control"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/access/revocation"
@@ -49,7 +52,7 @@ type userRevocation struct {
 // Call close afterwards.
 func (r *userRevocation) find(ctx context.Context, cfg *config.Configuration, file string, client *config.Client) (err error) {
 	r.file = file
-	if r.process, err = controlClientOf(file); err != nil {
+	if r.process, err = control.ClientOf(file); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if _, err := r.process.Status(ctx); err != nil {
@@ -72,7 +75,7 @@ func (r *userRevocation) find(ctx context.Context, cfg *config.Configuration, fi
 }
 
 func (r *userRevocation) findCertificates(ctx context.Context, cfg *config.Configuration, client *config.Client) {
-	all, unreadable := recordedCertificates(ctx, cfg, r.file)
+	all, unreadable := control.RecordedCertificates(ctx, cfg, r.file)
 	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return c.Client != client.Name })
 	for _, c := range all {
 		// Whatever else refuses a certificate now may end, or may not hold on another host.
@@ -151,11 +154,11 @@ func (r *userRevocation) notRun() error {
 		words = append(words, message.ShellWord(name))
 	}
 	return fmt.Errorf("no earlier credential was revoked. If one is stolen, revoke them all now, on all hosts:\n  kuberelay revoke %s%s",
-		strings.Join(words, " "), configFlag(r.file))
+		strings.Join(words, " "), configfile.Flag(r.file))
 }
 
 // report writes what was revoked, and on which hosts, to standard error.
-func (r *userRevocation) report(s streams) {
+func (r *userRevocation) report(s command.Streams) {
 	if r.done == nil {
 		return
 	}
@@ -170,18 +173,18 @@ func (r *userRevocation) report(s streams) {
 	}
 	ended := ""
 	if r.done.Hosts == nil {
-		ended = "; " + describeEndedRequests(r.done.Cut)
+		ended = "; " + control.DescribeEndedRequests(r.done.Cut)
 	}
-	fmt.Fprintf(s.err, "Revoked %s%s.\n", message.OneLine(strings.Join(names, ", ")), ended)
+	fmt.Fprintf(s.Err, "Revoked %s%s.\n", message.OneLine(strings.Join(names, ", ")), ended)
 	if hosts := r.done.Hosts; hosts != nil {
-		_ = writeHosts(streams{out: s.err, err: s.err}, &admin.Hosts{Applied: hosts.Applied}, describeHostEnded) // see writeOutcome
-		fmt.Fprint(s.err, r.describeUnconfirmed(hosts.Silent))
+		_ = control.WriteHosts(command.Streams{Out: s.Err, Err: s.Err}, &admin.Hosts{Applied: hosts.Applied}, control.DescribeHostEnded) // see command.WriteOutcome
+		fmt.Fprint(s.Err, r.describeUnconfirmed(hosts.Silent))
 	}
-	fmt.Fprint(s.err, describeEndedSessions(*r.done), describeNamesakes(*r.done, configFlag(r.file)), describeUnshared(*r.done))
-	if hosts := outdatedHosts(*r.done); hosts != "" && len(r.cutoffs) > 0 {
-		fmt.Fprintf(s.err, "warning: kuberelay on %s is v0.15.0 or earlier. Until you upgrade and restart it, only the certificates on record are revoked there.\n", hosts)
+	fmt.Fprint(s.Err, control.DescribeEndedSessions(*r.done), control.DescribeNamesakes(*r.done, configfile.Flag(r.file)), control.DescribeUnshared(*r.done))
+	if hosts := control.OutdatedHosts(*r.done); hosts != "" && len(r.cutoffs) > 0 {
+		fmt.Fprintf(s.Err, "warning: kuberelay on %s is v0.15.0 or earlier. Until you upgrade and restart it, only the certificates on record are revoked there.\n", hosts)
 	} else {
-		fmt.Fprint(s.err, describeOutdated(*r.done))
+		fmt.Fprint(s.Err, control.DescribeOutdated(*r.done))
 	}
 }
 
@@ -194,7 +197,7 @@ func (r *userRevocation) describeUnconfirmed(hosts []string) string {
 	fmt.Fprintf(&b, "warning: no response from %s. A host that is down or cut off applies this once it is back; if it still serves clients, run there:\n",
 		message.OneLine(strings.Join(hosts, ", ")))
 	for _, name := range r.names {
-		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(name), configFlag(r.file))
+		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(name), configfile.Flag(r.file))
 	}
 	return b.String()
 }
@@ -204,12 +207,12 @@ func (r *userRevocation) incomplete() error {
 	if r.done == nil {
 		return r.unrecordedError(false)
 	}
-	outdated := outdatedHosts(*r.done)
+	outdated := control.OutdatedHosts(*r.done)
 	err := r.unrecordedError(len(r.cutoffs) > 0 && outdated == "")
 	if err != nil && len(r.cutoffs) > 0 && outdated != "" {
 		err = fmt.Errorf("%w, or upgrade and restart kuberelay on %s", err, outdated)
 	}
-	return errors.Join(leftToDo(*r.done, configFlag(r.file)), err, unsavedError(*r.done))
+	return errors.Join(control.LeftToDo(*r.done, configfile.Flag(r.file)), err, control.UnsavedError(*r.done))
 }
 
 // unrecordedError returns an error if the record may lack a certificate that still works. cutOff says whether

@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"context"
@@ -13,7 +13,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/cli/internal/logging"
+	"github.com/kuberelay/kuberelay/cli/internal/process"
 	"github.com/kuberelay/kuberelay/cli/internal/sdnotify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/doctor"
@@ -47,8 +50,9 @@ plugin needs other variables, such as AWS_PROFILE, set them in the kubeconfig.
 On systems without systemd, such as macOS and Windows, use "kuberelay run". It
 starts a shell in which kubectl is just as fast.`
 
-func newAutostart(s streams) *cobra.Command {
-	var conn connection
+// NewAutostart returns the command kuberelay autostart.
+func NewAutostart(s command.Streams) *cobra.Command {
+	var conn connection.Flags
 	var port uint16
 	var all, list, remove bool
 	cmd := &cobra.Command{
@@ -69,30 +73,30 @@ COMMAND --list
 COMMAND --remove --context=staging`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if list && slices.ContainsFunc([]string{"kubeconfig", "context", "port", "remove"}, cmd.Flags().Changed) {
-				return newUsageError(cmd, errors.New("--list goes with no other flag but --all"))
+				return command.NewUsageError(cmd, errors.New("--list goes with no other flag but --all"))
 			}
-			if all && (port != 0 || conn.overrides.CurrentContext != "") {
-				return newUsageError(cmd, errors.New("--all does not go with --context or --port"))
+			if all && (port != 0 || conn.Overrides.CurrentContext != "") {
+				return command.NewUsageError(cmd, errors.New("--all does not go with --context or --port"))
 			}
 			if remove && port != 0 {
-				return newUsageError(cmd, errors.New("--remove does not go with --port"))
+				return command.NewUsageError(cmd, errors.New("--remove does not go with --port"))
 			}
 			user, err := autostart.Current()
 			if err != nil {
 				return err
 			}
 			// A signal ends the step in progress, and the earlier ones are undone.
-			ctx, stop := rollBackOnSignal(cmd.Context())
+			ctx, stop := command.RollBackOnSignal(cmd.Context())
 			defer stop()
 			request := autostart.Request{
-				Files: conn.rules().GetLoadingPrecedence(), Context: conn.overrides.CurrentContext, Port: int(port),
+				Files: conn.Rules().GetLoadingPrecedence(), Context: conn.Overrides.CurrentContext, Port: int(port),
 			}
 			request.Usable = func(context string) error {
-				other := &connection{kubeconfig: conn.kubeconfig, overrides: clientcmd.ConfigOverrides{CurrentContext: context}}
-				return other.usable()
+				other := &connection.Flags{Kubeconfig: conn.Kubeconfig, Overrides: clientcmd.ConfigOverrides{CurrentContext: context}}
+				return other.Usable()
 			}
 			switch {
 			case list:
@@ -106,22 +110,22 @@ COMMAND --remove --context=staging`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&conn.kubeconfig, "kubeconfig", "",
+	fs.StringVar(&conn.Kubeconfig, "kubeconfig", "",
 		"Path to the kubeconfig file to use, instead of KUBECONFIG and ~/.kube/config.")
-	fs.StringVar(&conn.overrides.CurrentContext, "context", "", "Name of the context. Default: the current one.")
+	fs.StringVar(&conn.Overrides.CurrentContext, "context", "", "Name of the context. Default: the current one.")
 	fs.Uint16Var(&port, "port", 0, "Port on 127.0.0.1. 0 keeps the context's port, or chooses a free one.")
 	fs.BoolVar(&all, "all", false,
 		"If true, set up, list or remove the proxies for all contexts. Each proxy starts on its first request.")
 	fs.BoolVar(&list, "list", false, "If true, list the installed proxies and their state.")
 	fs.BoolVar(&remove, "remove", false,
 		"If true, stop the context's proxy, and delete its systemd units and the added context.")
-	complete(cmd, "port")
-	completeFromKubeconfig(cmd, &conn, "context", func(k *api.Config) []string { return keys(k.Contexts) })
+	command.Complete(cmd, "port")
+	connection.CompleteFromKubeconfig(cmd, &conn, "context", func(k *api.Config) []string { return command.Keys(k.Contexts) })
 	return cmd
 }
 
-func installAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request) error {
-	request.Note = func(text string) { fmt.Fprintln(s.err, "warning:", message.OneLine(text)) }
+func installAutostart(ctx context.Context, s command.Streams, user autostart.User, request autostart.Request) error {
+	request.Note = func(text string) { fmt.Fprintln(s.Err, "warning:", message.OneLine(text)) }
 	p, current, err := user.Install(ctx, request)
 	if err != nil {
 		return err
@@ -130,32 +134,32 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 	if current {
 		use = "It is the current context."
 	}
-	fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n",
+	fmt.Fprintf(s.Out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n",
 		p.Context(), p.Address(), use, p.Journal())
 	if request.Lazy {
 		return nil
 	}
 	if err := user.Try(ctx, p); err != nil {
-		fmt.Fprintf(s.err, "warning: the proxy runs, but its first request failed: %s\n", message.OneLine(err.Error()))
+		fmt.Fprintf(s.Err, "warning: the proxy runs, but its first request failed: %s\n", message.OneLine(err.Error()))
 		return nil
 	}
-	conn := &connection{overrides: clientcmd.ConfigOverrides{CurrentContext: p.Original}}
+	conn := &connection.Flags{Overrides: clientcmd.ConfigOverrides{CurrentContext: p.Original}}
 	if len(request.Files) == 1 {
-		conn.kubeconfig = request.Files[0]
+		conn.Kubeconfig = request.Files[0]
 	}
-	options := doctor.Options{CacheDirectory: cacheDirectory()}
-	fmt.Fprint(s.out, aboutFailover(ctx, options, config.Connection{Load: conn.load, Hosts: conn.hosts}))
+	options := doctor.Options{CacheDirectory: connection.CacheDirectory()}
+	fmt.Fprint(s.Out, connection.AboutFailover(ctx, options, config.Connection{Load: conn.Load, Hosts: conn.Hosts}))
 	return nil
 }
 
 // allAutostart sets up or removes the proxy of each context. It continues if one context fails.
-func allAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request, remove bool) error {
+func allAutostart(ctx context.Context, s command.Streams, user autostart.User, request autostart.Request, remove bool) error {
 	names, err := user.Contexts(request, remove)
 	switch {
 	case err != nil:
 		return err
 	case len(names) == 0 && remove:
-		_, err = fmt.Fprintln(s.out, "Nothing is set up: no context of this kubeconfig has a proxy; --list shows all.")
+		_, err = fmt.Fprintln(s.Out, "Nothing is set up: no context of this kubeconfig has a proxy; --list shows all.")
 		return err
 	case len(names) == 0:
 		return errors.New("the kubeconfig has no context: name another file with --kubeconfig")
@@ -175,7 +179,7 @@ func allAutostart(ctx context.Context, s streams, user autostart.User, request a
 		}
 		if err := each(ctx, s, user, request); err != nil {
 			failed++
-			fmt.Fprintf(s.err, "warning: context %q stays as it was: %s\n", request.Context, message.OneLine(err.Error()))
+			fmt.Fprintf(s.Err, "warning: context %q stays as it was: %s\n", request.Context, message.OneLine(err.Error()))
 		}
 	}
 	if failed > 0 {
@@ -184,33 +188,33 @@ func allAutostart(ctx context.Context, s streams, user autostart.User, request a
 	return nil
 }
 
-func removeAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request) error {
+func removeAutostart(ctx context.Context, s command.Streams, user autostart.User, request autostart.Request) error {
 	p, err := user.Remove(ctx, request)
 	if err != nil {
 		return err
 	}
 	if p.Kubeconfig == "" {
-		_, err = fmt.Fprintf(s.out, "Nothing is set up: context %q of this kubeconfig has no proxy; --list shows all.\n",
+		_, err = fmt.Fprintf(s.Out, "Nothing is set up: context %q of this kubeconfig has no proxy; --list shows all.\n",
 			p.Original)
 		return err
 	}
 	if p.Warning != "" {
-		fmt.Fprintln(s.err, "warning:", message.OneLine(p.Warning))
+		fmt.Fprintln(s.Err, "warning:", message.OneLine(p.Warning))
 	}
-	fmt.Fprintf(s.out, "Removed context %q and its proxy.\n", p.Context())
+	fmt.Fprintf(s.Out, "Removed context %q and its proxy.\n", p.Context())
 	return nil
 }
 
-func listAutostart(ctx context.Context, s streams, user autostart.User) error {
+func listAutostart(ctx context.Context, s command.Streams, user autostart.User) error {
 	all, err := user.List()
 	if err != nil {
 		return err
 	}
 	if len(all) == 0 {
-		fmt.Fprintln(s.err, "No proxy is set up.")
+		fmt.Fprintln(s.Err, "No proxy is set up.")
 		return nil
 	}
-	table := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(s.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "CONTEXT\tADDRESS\tUNIT\tKUBECONFIG\tSTATE")
 	for _, p := range all {
 		state, err := user.State(ctx, p)
@@ -225,13 +229,13 @@ func listAutostart(ctx context.Context, s streams, user autostart.User) error {
 
 // activate makes a proxy serve its own user on systemd's sockets, and notify systemd. It returns
 // only when the kubeconfig can be used.
-func activate(p *program, s streams, flags config.ProxyFlags, conn *connection) error {
-	log, _, err := logging.New(s.err, flags.LogLevel, flags.LogFormat)
+func activate(p *process.Program, s command.Streams, flags config.ProxyFlags, conn *connection.Flags) error {
+	log, _, err := logging.New(s.Err, flags.LogLevel, flags.LogFormat)
 	if err != nil {
 		return err
 	}
-	p.manager.log = log
-	if p.manager.to, err = sdnotify.Systemd(); err != nil {
+	p.Manager.Log = log
+	if p.Manager.To, err = sdnotify.Systemd(); err != nil {
 		return err
 	}
 	inherited, err := listen.Systemd()
@@ -239,14 +243,14 @@ func activate(p *program, s streams, flags config.ProxyFlags, conn *connection) 
 		return err
 	}
 	if user, err := autostart.Current(); err == nil { // without a home directory, autostart has set nothing up
-		p.options.OptionalTLS = user.TLS(inherited, log)
+		p.Options.OptionalTLS = user.TLS(inherited, log)
 	}
-	if p.options.Inherited, err = autostart.OwnerOnly(inherited, os.Geteuid(), p.options.OptionalTLS, log); err != nil {
+	if p.Options.Inherited, err = autostart.OwnerOnly(inherited, os.Geteuid(), p.Options.OptionalTLS, log); err != nil {
 		return fmt.Errorf("--socket-activation: %w", err)
 	}
 	problem := func() string {
-		if err := conn.usable(); err != nil {
-			return conn.explain(err).Explain()
+		if err := conn.Usable(); err != nil {
+			return conn.Explain(err).Explain()
 		}
 		return ""
 	}
@@ -255,6 +259,6 @@ func activate(p *program, s streams, flags config.ProxyFlags, conn *connection) 
 		return nil
 	}
 	log.Warn("requests fail until the kubeconfig can be used", zap.String("reason", first))
-	p.manager.failed(errors.Join(p.manager.to.Status(first), p.manager.to.Ready()))
-	return autostart.Await(p.options.Inherited, problem)
+	p.Manager.Failed(errors.Join(p.Manager.To.Status(first), p.Manager.To.Ready()))
+	return autostart.Await(p.Options.Inherited, problem)
 }

@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"context"
@@ -19,6 +19,7 @@ import (
 	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	clientauthenticationbeta "k8s.io/client-go/pkg/apis/clientauthentication/v1beta1"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
@@ -38,7 +39,8 @@ const (
 	execInfo = "KUBERNETES_EXEC_INFO"
 )
 
-func newCredential(s streams) *cobra.Command {
+// NewCredential returns the command kuberelay credential.
+func NewCredential(s command.Streams) *cobra.Command {
 	var socket string
 	cmd := &cobra.Command{
 		Use:   "credential --socket=PATH",
@@ -52,10 +54,10 @@ from "kuberelay kubeconfig".`,
 		Example:               "# Show the credential that kubectl receives\nCOMMAND --socket=/run/kuberelay/api.sock",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if socket == "" {
-				return newUsageError(cmd, errors.New("--socket is missing"))
+				return command.NewUsageError(cmd, errors.New("--socket is missing"))
 			}
 			version, err := wantedVersion(os.Getenv(execInfo))
 			if err != nil {
@@ -67,7 +69,7 @@ from "kuberelay kubeconfig".`,
 			if err != nil {
 				return err
 			}
-			return json.NewEncoder(s.out).Encode(c.execCredential(version))
+			return json.NewEncoder(s.Out).Encode(c.execCredential(version))
 		},
 	}
 	cmd.Flags().StringVar(&socket, "socket", "", "Path to the Unix socket of a listener that authenticates clients by uid.")

@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"context"
@@ -12,6 +12,9 @@ import (
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
+	"github.com/kuberelay/kuberelay/cli/internal/process"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
@@ -48,17 +51,17 @@ COMMAND -l app=web 8080:80`
 
 var forwardSignalGuard = guard.At("forward: signals")
 
-// newForward returns the command that replaces kubectl port-forward.
-func newForward(s streams) *cobra.Command {
+// NewForward returns the command that replaces kubectl port-forward.
+func NewForward(s command.Streams) *cobra.Command {
 	flags := config.DefaultProxyFlags()
 	flags.AppendServerPath = true
 	// Scripts read the first line, also after 2>&1.
 	flags.LogLevel = "warn"
 	flags.LogFormat = "console"
-	var conn connection
+	var conn connection.Flags
 	var ignored ignoredFlags
 	var selector string
-	o := portforward.Options{Out: s.out}
+	o := portforward.Options{Out: s.Out}
 	cmd := &cobra.Command{
 		Use:         "forward TYPE/NAME [LOCAL:]REMOTE... [options]",
 		SuggestFor:  []string{"port-forward"},
@@ -66,44 +69,44 @@ func newForward(s streams) *cobra.Command {
 		Long:        forwardLong,
 		Example:     forwardExample,
 		Args:        cobra.ArbitraryArgs,
-		Annotations: map[string]string{kubectlCodes: "true"},
+		Annotations: map[string]string{command.KubectlCodes: "true"},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if o.Targets, err = portforward.Parse(args, selector); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			if o.PodTimeout <= 0 {
-				return newUsageError(cmd, errors.New("--pod-running-timeout must be higher than zero"))
+				return command.NewUsageError(cmd, errors.New("--pod-running-timeout must be higher than zero"))
 			}
 			err = runForward(s, flags, &conn, o, ignored.warnings())
 			if refused, ok := errors.AsType[*portforward.StatusError](err); ok {
-				fmt.Fprintln(scrubbedStderr{cmd: cmd}, refused) // kubectl puts no "error:" before it
-				return errNo
+				fmt.Fprintln(command.ScrubbedStderr{Cmd: cmd}, refused) // kubectl puts no "error:" before it
+				return command.ErrNo
 			}
 			return err
 		},
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     completeTarget,
 	}
-	addGroup(cmd, "Forwarding Options", func(fs *pflag.FlagSet) {
+	command.AddGroup(cmd, "Forwarding Options", func(fs *pflag.FlagSet) {
 		fs.StringSliceVar(&o.Addresses, "address", []string{"localhost"},
 			"Comma-separated IP addresses to listen on. localhost means 127.0.0.1 and ::1. Anyone who "+
 				"can connect to the address can reach the pod.")
-		fs.StringVarP(&conn.overrides.Context.Namespace, "namespace", "n", "",
+		fs.StringVarP(&conn.Overrides.Context.Namespace, "namespace", "n", "",
 			"Namespace of the targets. Default: the context's namespace.")
 		fs.StringVarP(&selector, "selector", "l", "", "Label selector for the pod, used instead of the first TYPE/NAME.")
 		fs.DurationVar(&o.PodTimeout, "pod-running-timeout", time.Minute,
 			"How long to wait for a starting or replacement pod to become ready.")
 	})
-	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addServerFlags(fs, &flags) })
-	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
+	command.AddGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { connection.AddServerFlags(fs, &flags) })
+	command.AddGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
 	unused := pflag.NewFlagSet("unused", pflag.ContinueOnError)
-	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, unused) })
+	command.AddGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { conn.AddFlags(fs, unused) })
 	cmd.Flags().AddFlagSet(unused) // skips --namespace, which is defined above
 	ignored.add(cmd.Flags())
 
-	completeUpstreamFlags(cmd, &conn)
+	connection.CompleteUpstreamFlags(cmd, &conn)
 	for _, name := range []string{"address", "namespace", "selector", "pod-running-timeout"} {
-		complete(cmd, name)
+		command.Complete(cmd, name)
 	}
 	return cmd
 }
@@ -119,27 +122,27 @@ func completeTarget(_ *cobra.Command, _ []string, begun string) (types []string,
 }
 
 // runForward forwards through a daemon that only this process can reach, until a signal.
-func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforward.Options, warnings []string) error {
+func runForward(s command.Streams, flags config.ProxyFlags, conn *connection.Flags, o portforward.Options, warnings []string) error {
 	defer sigpipe.Catch().Release()
-	cfg, more, err := conn.configure(flags)
+	cfg, more, err := conn.Configure(flags)
 	if err != nil {
 		return err
 	}
-	_, current, err := conn.currentContext()
+	_, current, err := conn.CurrentContext()
 	if err != nil {
 		return err
 	}
 	o.Namespace = current.Namespace
-	log, level, restore, err := openLog(s, cfg, slices.Concat(warnings, conn.warnings(), more))
+	log, level, restore, err := process.OpenLog(s, cfg, slices.Concat(warnings, conn.Warnings(), more))
 	if err != nil {
 		return err
 	}
 	defer restore()
-	conn.context.LogTo(log)
+	conn.Context.LogTo(log)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	signals, stop := notify(false)
+	signals, stop := command.Notify(false)
 	defer stop()
 	forwardSignalGuard.GoLoop(ctx, func() {
 		select {
@@ -153,7 +156,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	cfg.Listeners[0].Address = "systemd:forward" // selects the pipe, which is passed as an inherited listener
 	cfg.Listeners[0].OwnerOnly = false           // no other process can reach the pipe
 	d, err := daemon.New(cfg, daemon.Options{
-		Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(),
+		Log: log, Level: level, Version: command.Version(), CacheDirectory: connection.CacheDirectory(),
 		Inherited: listen.Inherited{"forward": {pipe}}, Sleep: true,
 	})
 	if err != nil {
@@ -161,7 +164,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	}
 	if err = d.Start(ctx); err == nil {
 		o.Dial = pipe.Dial
-		o.UserAgent = "kuberelay/" + version()
+		o.UserAgent = "kuberelay/" + command.Version()
 		o.Say = func(line string) { log.Warn(line) }
 		o.Inform = func(line string) { // shown at this command's default level, warn
 			if entry := log.Check(zap.WarnLevel, line); entry != nil {

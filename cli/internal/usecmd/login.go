@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/workstation/enroll"
 	"github.com/kuberelay/kuberelay/internal/workstation/login"
@@ -32,7 +33,8 @@ Without a URL, the command reads its options from your kubeconfig and replaces
 the saved login. When kubectl or a script reads its output, it prints the ID
 token as a client-go ExecCredential.`
 
-func newLogin(s streams) *cobra.Command {
+// NewLogin returns the command kuberelay login.
+func NewLogin(s command.Streams) *cobra.Command {
 	var o loginOptions
 	cmd := &cobra.Command{
 		Use:   "login [URL [--authority-sha256=HASH]] [options]",
@@ -56,16 +58,16 @@ COMMAND --browser=false`,
 			if len(args) == 0 && !hashed {
 				return o.run(cmd.Context(), s)
 			}
-			if err := exactly("URL")(cmd, args); err != nil {
+			if err := command.Exactly("URL")(cmd, args); err != nil {
 				return err
 			}
 			h, err := hostOf(args[0])
 			if err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			if hashed {
 				if o.authorityHash, err = enroll.ParseHash(o.authorityHash); err != nil {
-					return newUsageError(cmd, fmt.Errorf("--authority-sha256: %w", err))
+					return command.NewUsageError(cmd, fmt.Errorf("--authority-sha256: %w", err))
 				}
 			}
 			return o.enroll(cmd.Context(), s, h)
@@ -75,33 +77,33 @@ COMMAND --browser=false`,
 	cmd.Flags().StringVar(&o.authorityHash, "authority-sha256", "",
 		"SHA-256 hash of the host's CA certificate. Default: trust the CA from your last login to "+
 			"that host, or the system trust store.")
-	complete(cmd, "authority-sha256")
+	command.Complete(cmd, "authority-sha256")
 	return cmd
 }
 
 // run is kuberelay login without a URL, run either as an exec plugin or manually.
-func (o *loginOptions) run(ctx context.Context, s streams) error {
+func (o *loginOptions) run(ctx context.Context, s command.Streams) error {
 	info := os.Getenv(execInfo)
 	version, err := wantedVersion(info)
 	if err != nil {
 		return err
 	}
 	// Some clients do not set KUBERNETES_EXEC_INFO, but an exec section always passes --issuer.
-	manual := info == "" && o.issuer == ""
+	manual := info == "" && o.Issuer == ""
 	l, err := o.login(s)
 	if err != nil {
 		return err
 	}
 	var t login.Token
-	onTerminal := info == "" && term.IsTerminal(int(s.out.Fd()))
+	onTerminal := info == "" && term.IsTerminal(int(s.Out.Fd()))
 	wantsPrompt := manual && o.given.Changed("prompt")
 	if !onTerminal && !wantsPrompt {
 		l.Caller = os.Getppid()
-		l.Person = isInteractive(info) || term.IsTerminal(int(s.err.Fd()))
+		l.Person = isInteractive(info) || term.IsTerminal(int(s.Err.Fd()))
 		t, err = getTokenGracefully(ctx, l.Token)
 		switch {
 		case err == nil:
-			return json.NewEncoder(s.out).Encode(credential{t.Value.Reveal(), t.Expires}.execCredential(version))
+			return json.NewEncoder(s.Out).Encode(credential{t.Value.Reveal(), t.Expires}.execCredential(version))
 		case manual && needsLogin(err):
 			// There is no terminal, as in an editor, ssh or a container. Log in below.
 		case errors.As(err, new(*login.NobodyError)):
@@ -113,7 +115,7 @@ func (o *loginOptions) run(ctx context.Context, s streams) error {
 	if t, err = l.New(ctx); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
+	_, err = fmt.Fprintf(s.Out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
 	return err
 }
 
@@ -125,7 +127,7 @@ func needsLogin(err error) bool {
 // savedOrNew returns the saved login's token, or else starts a new login. A non-empty --prompt always
 // starts a new login.
 func (o *loginOptions) savedOrNew(ctx context.Context, l *login.Login) (t login.Token, isNew bool, err error) {
-	if !o.given.Changed("prompt") || o.prompt == "" {
+	if !o.given.Changed("prompt") || o.Prompt == "" {
 		if t, err = getTokenGracefully(ctx, l.Token); !needsLogin(err) {
 			return t, false, err
 		}
@@ -145,12 +147,13 @@ func getTokenGracefully(ctx context.Context, get func(context.Context) (login.To
 	defer stop()
 	t, err := get(ctx)
 	if ctx.Err() != nil {
-		return login.Token{}, interrupted{signal: os.Interrupt}
+		return login.Token{}, command.InterruptedError{Signal: os.Interrupt}
 	}
 	return t, err
 }
 
-func newLogout(s streams) *cobra.Command {
+// NewLogout returns the command kuberelay logout.
+func NewLogout(s command.Streams) *cobra.Command {
 	var o loginOptions
 	cmd := &cobra.Command{
 		Use:   "logout [options]",
@@ -162,27 +165,27 @@ expires.`,
 		Example:               "# Log out from the current context of your kubeconfig\nCOMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
-		Args:                  noArguments,
+		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := o.login(s)
 			if err != nil {
 				return err
 			}
-			defer sigpipe.Catch().Release() // see writeOutcome
+			defer sigpipe.Catch().Release() // see command.WriteOutcome
 			ended, err := l.End(cmd.Context())
 			switch {
 			case err != nil:
 				return err
 			case !ended:
-				fmt.Fprintf(s.out, "You were not logged in to %s.\n", l.Issuer)
+				fmt.Fprintf(s.Out, "You were not logged in to %s.\n", l.Issuer)
 			default:
-				fmt.Fprintf(s.out, "Logged out from %s.\n", l.Issuer)
+				fmt.Fprintf(s.Out, "Logged out from %s.\n", l.Issuer)
 			}
 			return nil
 		},
 	}
 	o.add(cmd)
-	hideFlags(cmd, "browser", "callback-host", "callback-port", "offline-access", "prompt")
+	command.HideFlags(cmd, "browser", "callback-host", "callback-port", "offline-access", "prompt")
 	return cmd
 }
 

@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"bufio"
@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
@@ -38,8 +40,8 @@ func hostOf(text string) (*enroll.Host, error) {
 }
 
 // enroll is kuberelay login URL: it logs in at the issuer that the host names, and adds the user's contexts.
-func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) error {
-	rules := o.kubeconfig.rules()
+func (o *loginOptions) enroll(ctx context.Context, s command.Streams, h *enroll.Host) error {
+	rules := o.kubeconfig.Rules()
 	k, err := enroll.Open(rules.GetLoadingPrecedence(), h)
 	if err != nil {
 		return err
@@ -66,24 +68,24 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 	if err != nil {
 		return err
 	}
-	defer sigpipe.Catch().Release() // see writeOutcome
-	saved, err := k.Save(targets, loginPlugin(ownProgram(), args))
+	defer sigpipe.Catch().Release() // see command.WriteOutcome
+	saved, err := k.Save(targets, connection.LoginPlugin(ownProgram(), args))
 	if err != nil {
 		return err
 	}
-	writeOutcome(s, warnings, "")
+	command.WriteOutcome(s, warnings, "")
 	if len(saved.Removed) > 0 {
-		fmt.Fprintf(s.out, "Removed the contexts of clusters that are no longer yours: %s\n",
+		fmt.Fprintf(s.Out, "Removed the contexts of clusters that are no longer yours: %s\n",
 			strings.Join(saved.Removed, ", "))
 	}
 	if len(saved.Contexts) == 0 {
 		return errors.New("none of your clusters can be reached: show the warnings to kuberelay's operator")
 	}
-	fmt.Fprintf(s.out, "Your contexts in %s: %s\n", k.File, strings.Join(saved.Contexts, ", "))
+	fmt.Fprintf(s.Out, "Your contexts in %s: %s\n", k.File, strings.Join(saved.Contexts, ", "))
 	if slices.Contains(saved.Contexts, saved.Current) {
-		fmt.Fprintf(s.out, "The current context is %s.\n", saved.Current)
+		fmt.Fprintf(s.Out, "The current context is %s.\n", saved.Current)
 	} else {
-		fmt.Fprintf(s.out, "The current context is still %s. To change it: kubectl config use-context %s\n",
+		fmt.Fprintf(s.Out, "The current context is still %s. To change it: kubectl config use-context %s\n",
 			message.OneLine(saved.Current), saved.Contexts[0])
 	}
 	return nil
@@ -91,7 +93,7 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 
 // targets logs in if necessary, and asks the host for the user's clusters.
 func (o *loginOptions) targets(
-	ctx context.Context, s streams, h *enroll.Host, l *login.Login,
+	ctx context.Context, s command.Streams, h *enroll.Host, l *login.Login,
 ) ([]enroll.Target, []string, error) {
 	t, fresh, err := o.savedOrNew(ctx, l)
 	if err != nil {
@@ -99,15 +101,15 @@ func (o *loginOptions) targets(
 	}
 	if !fresh { // refresh the saved token, whose groups may be out of date
 		switch renewed, err := getTokenGracefully(ctx, l.Renewed); {
-		case errors.As(err, new(interrupted)):
+		case errors.As(err, new(command.InterruptedError)):
 			return nil, nil, err
 		case err != nil:
-			fmt.Fprintf(s.err, "warning: your saved login keeps the groups that you had then (%v): if they have changed, add --prompt=login\n", err)
+			fmt.Fprintf(s.Err, "warning: your saved login keeps the groups that you had then (%v): if they have changed, add --prompt=login\n", err)
 		default:
 			t = renewed
 		}
 	}
-	fmt.Fprintf(s.out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
+	fmt.Fprintf(s.Out, "Logged in to %s as %s.\n", l.Issuer, t.Person)
 	targets, warnings, err := h.Targets(ctx, t.Value)
 	switch {
 	case err != nil && !fresh:
@@ -125,17 +127,17 @@ func (o *loginOptions) targets(
 // A malicious host could name the company's issuer to obtain a token that is already saved. So the
 // user must consent: by passing matching flags, by confirming a prompt, or by having consented to the
 // same login before.
-func (o *loginOptions) agreeOnLogin(s streams, h *enroll.Host, offered []hosts.Login, k *enroll.Kubeconfig) ([]string, error) {
+func (o *loginOptions) agreeOnLogin(s command.Streams, h *enroll.Host, offered []hosts.Login, k *enroll.Kubeconfig) ([]string, error) {
 	var earlier []string
 	if k.Exec != nil && len(k.Exec.Args) > 0 {
 		earlier = k.Exec.Args[1:]
 	}
-	var before loginFlags
-	if _, err := before.parse(earlier); err != nil {
-		before = loginFlags{}
+	var before connection.LoginFlags
+	if _, err := before.Parse(earlier); err != nil {
+		before = connection.LoginFlags{}
 		earlier = nil
 	}
-	var confirmed loginFlags
+	var confirmed connection.LoginFlags
 	if bytes.Equal(h.Authority, k.Authority) { // with another CA, it may be another host
 		confirmed = before
 	}
@@ -143,55 +145,55 @@ func (o *loginOptions) agreeOnLogin(s streams, h *enroll.Host, offered []hosts.L
 	if err != nil {
 		return nil, err
 	}
-	next := loginFlags{issuer: chosen.Issuer, clientID: chosen.ClientID, scopes: chosen.Scopes, authority: chosen.Authority}
-	ownCA := o.authority
-	if ownCA == nil && k.OwnIssuerCA && before.issuer == next.issuer {
-		ownCA = before.authority
+	next := connection.LoginFlags{Issuer: chosen.Issuer, ClientID: chosen.ClientID, Scopes: chosen.Scopes, Authority: chosen.Authority}
+	ownCA := o.Authority
+	if ownCA == nil && k.OwnIssuerCA && before.Issuer == next.Issuer {
+		ownCA = before.Authority
 	}
 	k.OwnIssuerCA = len(ownCA) > 0
 	if ownCA != nil {
-		next.authority = ownCA
-	} else if len(before.authority) > 0 && !bytes.Equal(before.authority, next.authority) {
-		fmt.Fprintln(s.err, "warning: this login drops the issuer's CA from your kubeconfig, because the host does not name that CA. "+
+		next.Authority = ownCA
+	} else if len(before.Authority) > 0 && !bytes.Equal(before.Authority, next.Authority) {
+		fmt.Fprintln(s.Err, "warning: this login drops the issuer's CA from your kubeconfig, because the host does not name that CA. "+
 			"If you still need it, add --certificate-authority-data")
 	}
-	if confirmed.issuer != next.issuer || confirmed.clientID != next.clientID || !bytes.Equal(confirmed.authority, next.authority) {
-		fmt.Fprintf(s.err, "The host wants a token of your login, with which it can authenticate as you wherever that token is accepted.\n  host:       %s\n  issuer:     %s\n  client ID:  %s\n",
-			h.URL, next.issuer, next.clientID)
+	if confirmed.Issuer != next.Issuer || confirmed.ClientID != next.ClientID || !bytes.Equal(confirmed.Authority, next.Authority) {
+		fmt.Fprintf(s.Err, "The host wants a token of your login, with which it can authenticate as you wherever that token is accepted.\n  host:       %s\n  issuer:     %s\n  client ID:  %s\n",
+			h.URL, next.Issuer, next.ClientID)
 		if chosen.Authority != nil && ownCA == nil {
-			fmt.Fprintln(s.err, "The host also names the certificate authority that verifies the issuer.")
+			fmt.Fprintln(s.Err, "The host also names the certificate authority that verifies the issuer.")
 		}
-		if o.issuer == "" || o.clientID == "" {
+		if o.Issuer == "" || o.ClientID == "" {
 			if err := confirm(s, next); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if before.issuer != next.issuer || before.clientID != next.clientID {
+	if before.Issuer != next.Issuer || before.ClientID != next.ClientID {
 		earlier = nil // its flags were for another login
 	}
-	kept, err := o.flagsToSave(earlier, next.scopes)
+	kept, err := o.flagsToSave(earlier, next.Scopes)
 	if err != nil {
 		return nil, err
 	}
-	args := append(next.args(), kept...)
-	prompt := o.prompt
-	_, err = o.parse(args[1:])
+	args := append(next.Args(), kept...)
+	prompt := o.Prompt
+	_, err = o.Parse(args[1:])
 	if o.given.Changed("prompt") {
-		o.prompt = prompt
+		o.Prompt = prompt
 	}
 	return args, err
 }
 
 // choose returns the offered login that matches the flags. If several match, it accepts only the
 // previous login.
-func (o *loginOptions) choose(h *enroll.Host, offered []hosts.Login, before loginFlags) (hosts.Login, error) {
+func (o *loginOptions) choose(h *enroll.Host, offered []hosts.Login, before connection.LoginFlags) (hosts.Login, error) {
 	var fitting []hosts.Login
 	var all []string
 	for _, l := range offered {
 		all = append(all, "--issuer="+message.ShellWord(l.Issuer)+" --client-id="+message.ShellWord(l.ClientID))
-		if (o.issuer == "" || o.issuer == l.Issuer) && (o.clientID == "" || o.clientID == l.ClientID) {
-			if l.Issuer == before.issuer && l.ClientID == before.clientID {
+		if (o.Issuer == "" || o.Issuer == l.Issuer) && (o.ClientID == "" || o.ClientID == l.ClientID) {
+			if l.Issuer == before.Issuer && l.ClientID == before.ClientID {
 				return l, nil
 			}
 			fitting = append(fitting, l)
@@ -211,8 +213,8 @@ func (o *loginOptions) choose(h *enroll.Host, offered []hosts.Login, before logi
 // are the command line's flags that describe the issuer or this machine, and earlier flags that it
 // does not override.
 func (o *loginOptions) flagsToSave(earlier, offeredScopes []string) (args []string, err error) {
-	if o.secretFile != "" && !strings.HasPrefix(o.secretFile, "~/") { // kubectl runs in any directory
-		if o.secretFile, err = filepath.Abs(o.secretFile); err != nil {
+	if o.SecretFile != "" && !strings.HasPrefix(o.SecretFile, "~/") { // kubectl runs in any directory
+		if o.SecretFile, err = filepath.Abs(o.SecretFile); err != nil {
 			return nil, err
 		}
 	}
@@ -223,7 +225,7 @@ func (o *loginOptions) flagsToSave(earlier, offeredScopes []string) (args []stri
 		flag := "--" + name + "="
 		values := []string{o.given.Lookup(name).Value.String()}
 		switch {
-		case !o.given.Changed(name), name == "prompt" && o.prompt != "": // a non-empty --prompt is not saved
+		case !o.given.Changed(name), name == "prompt" && o.Prompt != "": // a non-empty --prompt is not saved
 			values = nil
 			for _, arg := range earlier {
 				if value, ok := strings.CutPrefix(arg, flag); ok {
@@ -231,9 +233,9 @@ func (o *loginOptions) flagsToSave(earlier, offeredScopes []string) (args []stri
 				}
 			}
 		case name == "scope":
-			values = o.scopes
+			values = o.Scopes
 		case name == "auth-param":
-			values = o.parameters
+			values = o.Parameters
 		}
 		if name == "scope" && len(values) > 0 {
 			values = slices.DeleteFunc(strings.Split(strings.Join(values, ","), ","), func(s string) bool {
@@ -249,11 +251,11 @@ func (o *loginOptions) flagsToSave(earlier, offeredScopes []string) (args []stri
 
 // confirm asks the person whether the host may have the token. Without a terminal, the answer may
 // still come from standard input, as in an editor or in ssh without -t.
-func confirm(s streams, l loginFlags) error {
-	fmt.Fprint(s.err, "Continue only if this is your team's host. Continue? [y/N] ")
+func confirm(s command.Streams, l connection.LoginFlags) error {
+	fmt.Fprint(s.Err, "Continue only if this is your team's host. Continue? [y/N] ")
 	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
 	if !term.IsTerminal(int(os.Stdin.Fd())) || err != nil {
-		fmt.Fprintln(s.err)
+		fmt.Fprintln(s.Err)
 	}
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	switch {
@@ -261,7 +263,7 @@ func confirm(s streams, l loginFlags) error {
 		return nil
 	case answer == "" && err != nil:
 		return fmt.Errorf("there was no answer, so the host has got no token. To confirm without a question, add --issuer=%s --client-id=%s",
-			message.ShellWord(l.issuer), message.ShellWord(l.clientID))
+			message.ShellWord(l.Issuer), message.ShellWord(l.ClientID))
 	}
 	return errors.New("not confirmed: the host has got no token, and the kubeconfig is unchanged")
 }

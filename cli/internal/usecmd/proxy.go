@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"errors"
@@ -12,18 +12,17 @@ import (
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
+	"github.com/kuberelay/kuberelay/cli/internal/process"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/workstation/autostart"
-	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
-
-// kubectlCodes annotates commands that use kubectl's exit codes.
-const kubectlCodes = "kuberelay/kubectl-exit-codes"
 
 const proxyLong = `Run a local proxy to the Kubernetes API, like "kubectl proxy", with health
 checks, load balancing and failover across all of the cluster's API servers.
@@ -70,10 +69,10 @@ COMMAND --reject-paths=''
 # Serve metrics at /metrics and the API servers' state at /api/v1/status
 COMMAND --admin-address=127.0.0.1:9801`
 
-// newProxy returns the command that replaces kubectl proxy.
-func newProxy(s streams) *cobra.Command {
+// NewProxy returns the command that replaces kubectl proxy.
+func NewProxy(s command.Streams) *cobra.Command {
 	flags := config.DefaultProxyFlags()
-	var conn connection
+	var conn connection.Flags
 	var ignored ignoredFlags
 	var activated bool
 	cmd := &cobra.Command{
@@ -82,13 +81,13 @@ func newProxy(s streams) *cobra.Command {
 		Long:        proxyLong,
 		Example:     proxyExample,
 		Args:        cobra.ArbitraryArgs, // ignored, as by kubectl proxy
-		Annotations: map[string]string{kubectlCodes: "true"},
+		Annotations: map[string]string{command.KubectlCodes: "true"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if activated && slices.ContainsFunc([]string{"address", "port", "unix-socket"}, cmd.Flags().Changed) {
-				return newUsageError(cmd, errors.New("with --socket-activation, the socket unit has the address: leave out --address, --port and --unix-socket"))
+				return command.NewUsageError(cmd, errors.New("with --socket-activation, the socket unit has the address: leave out --address, --port and --unix-socket"))
 			}
 			if activated && flags.AllUsers {
-				return newUsageError(cmd, errors.New("with --socket-activation, the proxy serves only its own user: leave out --all-users"))
+				return command.NewUsageError(cmd, errors.New("with --socket-activation, the proxy serves only its own user: leave out --all-users"))
 			}
 			flags.FollowKubeconfig = followsKubeconfig(cmd.Flags())
 			warnings := ignored.warnings()
@@ -100,14 +99,14 @@ func newProxy(s streams) *cobra.Command {
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 	}
-	addGroup(cmd, "Proxy Options", func(fs *pflag.FlagSet) {
+	command.AddGroup(cmd, "Proxy Options", func(fs *pflag.FlagSet) {
 		addServingFlags(fs, &flags)
 		fs.BoolVar(&activated, "socket-activation", false,
 			`If true, serve on the sockets passed by systemd, and accept only this process's user ID. Used by "kuberelay autostart".`)
 	})
-	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &flags) })
-	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
-	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { conn.addFlags(fs, cmd.Flags()) })
+	command.AddGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { connection.AddUpstreamFlags(fs, &flags) })
+	command.AddGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
+	command.AddGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { conn.AddFlags(fs, cmd.Flags()) })
 	ignored.add(cmd.Flags())
 	completeProxyFlags(cmd, &conn)
 	return cmd
@@ -157,35 +156,6 @@ func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 		"How long to wait for requests in flight after SIGTERM, SIGINT or SIGHUP.")
 }
 
-// addServerFlags adds the flags that choose API servers.
-func addServerFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
-	fs.StringSliceVar(&f.Servers, "servers", f.Servers,
-		"URLs of additional API servers of the same cluster, verified with the kubeconfig's certificate authority. Comma-separated; can be repeated.")
-	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers,
-		"If true, discover more API servers from the endpoints of the Service default/kubernetes. If the "+
-			"server is a kuberelay host, discover its peers. Unreachable servers are skipped.")
-	fs.BoolVar(&f.FollowKubeconfig, "follow-kubeconfig", f.FollowKubeconfig,
-		"If true, follow kubeconfig changes such as \"kubectl config use-context\", even to another "+
-			"cluster. If false, keep the initial context and cluster.")
-	fs.StringVar(&f.Policy, "policy", f.Policy,
-		"Load balancing policy. One of ("+strings.Join(config.Policies(), "|")+
-			"). sticky stays with one server while it is healthy, because the others' caches may lag. "+
-			"The other policies spread the requests.")
-}
-
-func addUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
-	addServerFlags(fs, f)
-	fs.BoolVar(&f.ResumeStreams, "resume-streams", f.ResumeStreams,
-		`If true, resume watches and "kubectl logs -f" on another API server when their server fails.`)
-	fs.BoolVar(&f.ShareWatches, "share-watches", f.ShareWatches,
-		"If true, serve identical watches from a single watch on the API server. Requires --resume-streams.")
-	fs.BoolVar(&f.Hedge, "hedge", f.Hedge,
-		"If true, also send a slow read to a second API server, and use the first successful response.")
-	fs.BoolVar(&f.RetryWrites, "retry-writes", f.RetryWrites, "If true, send a write to a named object once more "+
-		"if its response was lost, or its API server could not call a webhook. As with a rerun by hand, the write "+
-		"can take effect twice, even late if a frozen server wakes up. A create is then no longer a lock.")
-}
-
 func addObservabilityFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.StringVar(&f.AdminAddress, "admin-address", f.AdminAddress,
 		"HOST:PORT on which to serve /metrics, /healthz, /readyz and /api/v1/status. Disabled if empty.")
@@ -228,16 +198,16 @@ func (u *ignoredFlags) warnings() []string {
 
 // runProxy serves until a signal stops it. Warnings come before the line on standard
 // output, as with kubectl proxy.
-func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bool, warnings []string) error {
+func runProxy(s command.Streams, flags config.ProxyFlags, conn *connection.Flags, activated bool, warnings []string) error {
 	defer sigpipe.Catch().Release()
-	var p program
-	conn.service = activated
+	var p process.Program
+	conn.Service = activated
 	if activated {
 		if err := activate(&p, s, flags, conn); err != nil {
 			return err
 		}
 	}
-	cfg, more, err := conn.configure(flags)
+	cfg, more, err := conn.Configure(flags)
 	if err != nil {
 		return err
 	}
@@ -247,34 +217,34 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 		// Do not warn that exec is allowed: only the owner can connect, who could also exec without the proxy.
 		more = slices.DeleteFunc(more, func(w string) bool { return w == filter.RelaxedWarning })
 	}
-	log, level, restore, err := openLog(s, cfg, slices.Concat(warnings, conn.warnings(), more))
+	log, level, restore, err := process.OpenLog(s, cfg, slices.Concat(warnings, conn.Warnings(), more))
 	if err != nil {
 		return err
 	}
 	defer restore()
-	conn.context.LogTo(log)
-	traces := newTraces(log)
-	p.config = cfg
-	p.log = log
-	p.options = daemon.Options{
-		Log: log, Level: level, Version: version(), Tracing: traces.forRequests(), CacheDirectory: cacheDirectory(),
-		Inherited: p.options.Inherited, OptionalTLS: p.options.OptionalTLS, Sleep: true,
+	conn.Context.LogTo(log)
+	traces := process.NewTraces(log)
+	p.Config = cfg
+	p.Log = log
+	p.Options = daemon.Options{
+		Log: log, Level: level, Version: command.Version(), Tracing: traces.ForRequests(), CacheDirectory: connection.CacheDirectory(),
+		Inherited: p.Options.Inherited, OptionalTLS: p.Options.OptionalTLS, Sleep: true,
 	}
-	contextName, _, _ := conn.currentContext() // the daemon reports an unusable kubeconfig
-	p.served = func(d *daemon.Daemon) error {
+	contextName, _, _ := conn.CurrentContext() // the daemon reports an unusable kubeconfig
+	p.Served = func(d *daemon.Daemon) error {
 		if contextName != "" {
 			log.Info("using the kubeconfig's context",
 				zap.String("context", contextName), zap.String("cluster", config.ProxyCluster))
 		}
 		// Programs read the port from this line, which is the same as kubectl proxy's.
-		_, err := fmt.Fprintf(s.out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))
+		_, err := fmt.Fprintf(s.Out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))
 		return err
 	}
-	err = p.run()
+	err = p.Run()
 	if isPortTaken(err) {
 		err = fmt.Errorf("%w (choose another port with --port, or --port=0 for any free one)", err)
 	}
-	return traces.end(err)
+	return traces.End(err)
 }
 
 // isPortTaken reports whether the proxy's own TCP port is in use, and not the admin server's or a Unix socket.
@@ -287,11 +257,12 @@ func isPortTaken(err error) bool {
 	return ok && op.Net == "tcp" && neterr.Of(op) == neterr.AddressInUse
 }
 
-// cacheDirectory returns kuberelay's subdirectory of the user's cache directory, or "" if the user has none.
-func cacheDirectory() string {
-	dir, err := userfile.CacheDirectory()
-	if err != nil {
-		return ""
+// completeProxyFlags completes the flags that have a fixed set of values.
+func completeProxyFlags(cmd *cobra.Command, c *connection.Flags) {
+	connection.CompleteUpstreamFlags(cmd, c)
+	for _, name := range []string{"address", "port", "api-prefix", "www-prefix", "accept-hosts", "accept-paths",
+		"reject-paths", "reject-methods", "keepalive", "grace-period"} {
+		command.Complete(cmd, name)
 	}
-	return dir
+	_ = cmd.MarkFlagDirname("www")
 }

@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"context"
@@ -12,33 +12,25 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
-const (
-	// requestTimeout bounds one request, whose decision may be queued behind another.
-	requestTimeout = 30 * time.Second
-	// maxGrantResponse bounds the size of a response.
-	maxGrantResponse = 1 << 20
-)
-
 // requestInterval is the polling interval of --wait.
 const requestInterval = 2 * time.Second
-
-// impersonationFlags have no effect on access requests and approvals, which always use the caller's
-// own identity.
-var impersonationFlags = []string{"as", "as-uid", "as-group", "as-user-extra"}
 
 // requestFlags hold the command line of kuberelay request.
 type requestFlags struct {
 	asked accesscontrol.GrantRequest
 	time  time.Duration
 	wait  bool
-	conn  connection
+	conn  connection.Flags
 }
 
-func newRequest(s streams) *cobra.Command {
+// NewRequest returns the command kuberelay request.
+func NewRequest(s command.Streams) *cobra.Command {
 	f := &requestFlags{}
 	cmd := &cobra.Command{
 		Use:   "request [GRANT] [--reason=TEXT] [--for=DURATION] [--wait] [options]",
@@ -64,7 +56,7 @@ COMMAND everything --end`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return newUsageError(cmd, fmt.Errorf("unexpected argument %q", args[1]))
+				return command.NewUsageError(cmd, fmt.Errorf("unexpected argument %q", args[1]))
 			}
 			return nil
 		},
@@ -75,62 +67,62 @@ COMMAND everything --end`,
 			return f.run(cmd, s)
 		},
 	}
-	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
+	command.AddGroup(cmd, "Options", func(fs *pflag.FlagSet) {
 		fs.StringVar(&f.asked.Reason, "reason", "", "Why you need access. The reason is recorded and shown to operators.")
 		fs.DurationVar(&f.time, "for", 0,
 			"How long you need access, such as 30m. 0 means one hour, or the grant's maximum if that is shorter.")
 		fs.BoolVar(&f.wait, "wait", false, "If true, wait until the request is approved or denied.")
 		fs.BoolVar(&f.asked.End, "end", false, "If true, end the access or withdraw the pending request.")
 	})
-	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { f.conn.addFlags(fs, cmd.Flags()) })
-	complete(cmd, "reason")
-	complete(cmd, "for", "15m", "1h", "4h")
-	hideFlags(cmd, impersonationFlags...)
-	completeKubeconfigNames(cmd, &f.conn)
+	command.AddGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { f.conn.AddFlags(fs, cmd.Flags()) })
+	command.Complete(cmd, "reason")
+	command.Complete(cmd, "for", "15m", "1h", "4h")
+	command.HideFlags(cmd, connection.ImpersonationFlags...)
+	connection.CompleteKubeconfigNames(cmd, &f.conn)
 	return cmd
 }
 
-func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
+func (f *requestFlags) run(cmd *cobra.Command, s command.Streams) error {
 	flags := cmd.Flags()
 	switch {
 	case f.asked.End && (flags.Changed("reason") || flags.Changed("for") || f.wait):
-		return newUsageError(cmd, errors.New("--end cannot be combined with --reason, --for or --wait"))
+		return command.NewUsageError(cmd, errors.New("--end cannot be combined with --reason, --for or --wait"))
 	case f.asked.Reason == "" && (flags.Changed("for") || f.wait):
-		return newUsageError(cmd, errors.New("--reason is missing"))
+		return command.NewUsageError(cmd, errors.New("--reason is missing"))
 	case flags.Changed("for") && f.time <= 0:
-		return newUsageError(cmd, fmt.Errorf("--for %v: must be more than zero", f.time))
+		return command.NewUsageError(cmd, fmt.Errorf("--for %v: must be more than zero", f.time))
 	case f.time > 0:
 		f.asked.For = f.time.String()
 	}
-	client, err := f.conn.endpointClient(accesscontrol.GrantsPath)
+	client, err := f.conn.EndpointClient(accesscontrol.GrantsPath)
 	if err != nil {
 		return err
 	}
 	if f.asked.Reason == "" && !f.asked.End {
-		list, err := client.grants(cmd.Context())
+		list, err := client.Grants(cmd.Context())
 		if err != nil {
 			return err
 		}
-		return writeGrants(s.out, list, f.asked.Policy)
+		return writeGrants(s.Out, list, f.asked.Policy)
 	}
 	var state accesscontrol.GrantState
-	if err := client.do(cmd.Context(), http.MethodPost, f.asked, &state); err != nil {
+	if err := client.Do(cmd.Context(), http.MethodPost, f.asked, &state); err != nil {
 		return err
 	}
 	if f.asked.End {
-		_, err := fmt.Fprintf(s.out, "%s on cluster %s: ended.\n",
+		_, err := fmt.Fprintf(s.Out, "%s on cluster %s: ended.\n",
 			message.OneLine(state.Policy), message.OneLine(state.Cluster))
 		return err
 	}
-	if _, err := fmt.Fprintln(s.out, describeGrant(state)); err != nil || !f.wait || state.For == "" {
+	if _, err := fmt.Fprintln(s.Out, describeGrant(state)); err != nil || !f.wait || state.For == "" {
 		return err
 	}
-	ctx, stop := untilSignal(cmd.Context())
+	ctx, stop := command.UntilSignal(cmd.Context())
 	defer stop()
 	if state, err = awaitDecision(ctx, client, state); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(s.out, describeGrant(state))
+	_, err = fmt.Fprintln(s.Out, describeGrant(state))
 	return err
 }
 
@@ -168,20 +160,13 @@ func writeGrants(w io.Writer, list []accesscontrol.GrantState, policy string) er
 		return err
 	}
 	var b strings.Builder
-	writeTable(&b, "GRANT\tCLUSTER\tAT MOST\tAPPROVALS\tSTATE", rows)
+	command.WriteTable(&b, "GRANT\tCLUSTER\tAT MOST\tAPPROVALS\tSTATE", rows)
 	_, err := io.WriteString(w, strings.TrimPrefix(b.String(), "\n"))
 	return err
 }
 
-// grants returns the access requests and grants that the listener shows to this client.
-func (f *endpointClient) grants(ctx context.Context) ([]accesscontrol.GrantState, error) {
-	var list accesscontrol.GrantList
-	err := f.do(ctx, http.MethodGet, nil, &list)
-	return list.Grants, err
-}
-
 // awaitDecision polls until an access request is no longer pending.
-func awaitDecision(ctx context.Context, endpoint *endpointClient, asked accesscontrol.GrantState) (accesscontrol.GrantState, error) {
+func awaitDecision(ctx context.Context, endpoint *connection.EndpointClient, asked accesscontrol.GrantState) (accesscontrol.GrantState, error) {
 	tick := time.NewTicker(requestInterval)
 	defer tick.Stop()
 	for {
@@ -190,7 +175,7 @@ func awaitDecision(ctx context.Context, endpoint *endpointClient, asked accessco
 			return asked, context.Cause(ctx)
 		case <-tick.C:
 		}
-		list, err := endpoint.grants(ctx)
+		list, err := endpoint.Grants(ctx)
 		if err != nil {
 			return asked, err
 		}

@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"cmp"
@@ -15,6 +15,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
+	"github.com/kuberelay/kuberelay/cli/internal/process"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
@@ -59,14 +62,14 @@ COMMAND --context=prod --read-only`
 type runOptions struct {
 	proxy        config.ProxyFlags
 	restrictions config.RunFlags
-	conn         connection
+	conn         connection.Flags
 
 	limits []string // the restriction flags that were given
 	shell  bool     // the command is a shell without a script
 }
 
-// newRun returns the command that runs another one behind a private listener.
-func newRun(s streams) *cobra.Command {
+// NewRun returns the command that runs another one behind a private listener.
+func NewRun(s command.Streams) *cobra.Command {
 	o := &runOptions{proxy: config.DefaultProxyFlags()}
 	o.proxy.AppendServerPath = true
 	// Leave the terminal to the command.
@@ -80,10 +83,10 @@ func newRun(s streams) *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(checkRunFlags(cmd.Flags()), checkRunCommand(cmd.Flags(), args)); err != nil {
-				return newUsageError(cmd, err)
+				return command.NewUsageError(cmd, err)
 			}
 			if flag := misplacedFlag(cmd.Flags(), args); flag != "" {
-				fmt.Fprintf(s.err, "warning: %s stands after the command's name, so kuberelay does not apply it; if that is meant, put -- before the command\n", flag)
+				fmt.Fprintf(s.Err, "warning: %s stands after the command's name, so kuberelay does not apply it; if that is meant, put -- before the command\n", flag)
 			}
 			o.limits = describeLimits(cmd.Flags())
 			o.shell = len(args) == 0 || runfiles.IsShell(args)
@@ -98,13 +101,13 @@ func newRun(s streams) *cobra.Command {
 				subprocess.Interrupt()
 			}
 			if exit.Code != 0 {
-				return &commandError{code: exit.Code, err: err}
+				return &command.ExitError{Code: exit.Code, Err: err}
 			}
 			return err
 		},
 		DisableFlagsInUseLine: true,
 	}
-	addGroup(cmd, "Restriction Options", func(fs *pflag.FlagSet) {
+	command.AddGroup(cmd, "Restriction Options", func(fs *pflag.FlagSet) {
 		fs.BoolVar(&o.restrictions.ReadOnly, "read-only", false,
 			"If true, deny writes, dry runs, exec, attach, port-forward, proxy, token requests and reading Secrets.")
 		fs.BoolVar(&o.restrictions.AllowDryRun, "allow-dry-run", false,
@@ -121,37 +124,29 @@ func newRun(s streams) *cobra.Command {
 		fs.StringVar(&o.restrictions.AuditLog, "audit-log", "",
 			"Path to an audit log. An event is appended for each request, including denied requests.")
 	})
-	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &o.proxy) })
-	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &o.proxy) })
-	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) {
-		fs.StringVarP(&o.conn.overrides.Context.Namespace, "namespace", "n", "",
+	command.AddGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { connection.AddUpstreamFlags(fs, &o.proxy) })
+	command.AddGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &o.proxy) })
+	command.AddGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) {
+		fs.StringVarP(&o.conn.Overrides.Context.Namespace, "namespace", "n", "",
 			"Default namespace for the command, instead of the context's. This does not restrict access.")
-		o.conn.addFlags(fs, pflag.NewFlagSet("not accepted", pflag.ContinueOnError))
+		o.conn.AddFlags(fs, pflag.NewFlagSet("not accepted", pflag.ContinueOnError))
 	})
 	cmd.Flags().SetInterspersed(false) // flags after the command's name are the command's
-	completeUpstreamFlags(cmd, &o.conn)
-	complete(cmd, "namespace")
-	complete(cmd, "only-namespaces")
+	connection.CompleteUpstreamFlags(cmd, &o.conn)
+	command.Complete(cmd, "namespace")
+	command.Complete(cmd, "only-namespaces")
 	return cmd
 }
 
-// commandError gives kuberelay the exit code of the command that it ran.
-type commandError struct {
-	code int
-	err  error // nil if there is nothing to print
-}
-
-func (e *commandError) Error() string { return fmt.Sprintf("exit code %d", e.code) }
-
 // run serves for as long as the command runs. If kuberelay itself fails, exit is the zero value.
-func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err error) {
+func (o *runOptions) run(s command.Streams, args []string) (exit subprocess.Exit, err error) {
 	defer sigpipe.Catch().Release()
 	if _, err := exec.LookPath(args[0]); err != nil {
 		return subprocess.Exit{Code: subprocess.StartFailure(err)}, fmt.Errorf("cannot run %q: %w",
 			args[0], errors.Unwrap(err))
 	}
-	o.conn.wraps = true
-	cfg, _, err := o.conn.configure(o.proxy) // its warnings are about flags that only proxy has
+	o.conn.Wraps = true
+	cfg, _, err := o.conn.Configure(o.proxy) // its warnings are about flags that only proxy has
 	if err != nil {
 		return exit, err
 	}
@@ -173,7 +168,7 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 		// Windows cannot delete a file that a background process has open. Only warn, to keep the
 		// command's exit code.
 		if err := files.Remove(); err != nil {
-			fmt.Fprintln(s.err, "warning: cannot delete the temporary directory:", err)
+			fmt.Fprintln(s.Err, "warning: cannot delete the temporary directory:", err)
 		}
 	}()
 	token, tokenSHA256 := identify.NewToken()
@@ -182,16 +177,16 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 		return exit, err
 	}
 	for _, warning := range o.restrictions.Warnings(cfg) { // the log shows only errors
-		fmt.Fprintln(s.err, "warning:", warning)
+		fmt.Fprintln(s.Err, "warning:", warning)
 	}
-	log, level, restore, err := openLog(s, cfg, o.conn.warnings())
+	log, level, restore, err := process.OpenLog(s, cfg, o.conn.Warnings())
 	if err != nil {
 		return exit, err
 	}
 	defer restore()
-	o.conn.context.LogTo(log)
+	o.conn.Context.LogTo(log)
 	d, err := daemon.New(cfg, daemon.Options{
-		Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(), AwaitClusters: true, Sleep: true,
+		Log: log, Level: level, Version: command.Version(), CacheDirectory: connection.CacheDirectory(), AwaitClusters: true, Sleep: true,
 	})
 	if err != nil {
 		return exit, err
@@ -202,10 +197,10 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	}()
 	switch err := d.Start(ctx); {
 	case ctx.Err() != nil:
-		first := interrupted{signal: <-signals}
-		return subprocess.Exit{Code: first.code(), Interrupted: first.signal == os.Interrupt}, nil
-	case err != nil && o.conn.fallback() != "":
-		return exit, fmt.Errorf("%s: %w", o.conn.fallback(), err)
+		first := command.InterruptedError{Signal: <-signals}
+		return subprocess.Exit{Code: first.Code(), Interrupted: first.Signal == os.Interrupt}, nil
+	case err != nil && o.conn.Fallback() != "":
+		return exit, fmt.Errorf("%s: %w", o.conn.Fallback(), err)
 	case err != nil:
 		return exit, fmt.Errorf("%s was not started: %w", args[0], err)
 	}

@@ -1,4 +1,4 @@
-package cli
+package usecmd
 
 import (
 	"cmp"
@@ -14,6 +14,8 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/term"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/workstation/runfiles"
@@ -22,13 +24,13 @@ import (
 // prepare writes the command's kubeconfig, and returns the command with an environment that leads
 // to the listener.
 func (o *runOptions) prepare(
-	s streams, args []string, files *runfiles.Directory, access runfiles.Access, log *zap.Logger,
+	s command.Streams, args []string, files *runfiles.Directory, access runfiles.Access, log *zap.Logger,
 ) (*exec.Cmd, error) {
 	var err error
-	if access.ContextName, access.Context, err = o.conn.currentContext(); err != nil {
+	if access.ContextName, access.Context, err = o.conn.CurrentContext(); err != nil {
 		return nil, err
 	}
-	kubeconfig, err := o.conn.loader().Load()
+	kubeconfig, err := o.conn.Loader().Load()
 	if err != nil {
 		return nil, err
 	}
@@ -40,13 +42,13 @@ func (o *runOptions) prepare(
 	limits := runfiles.Limits{
 		Description: strings.Join(append([]string{name}, o.limits...), " "),
 		Narrowed:    len(o.limits) > 0,
-		InUse:       o.conn.files(),
+		InUse:       o.conn.Files(),
 	}
-	if cluster, err := o.conn.load(); err == nil {
+	if cluster, err := o.conn.Load(); err == nil {
 		limits.InUse = append(limits.InUse, strings.TrimSuffix(cluster.Host, "/"))
-		if cacheDirectory() != "" && !o.proxy.FollowKubeconfig {
+		if connection.CacheDirectory() != "" && !o.proxy.FollowKubeconfig {
 			clusterKey := cluster.Host + cluster.CAFile + string(cluster.CAData)
-			if err := files.ShareDiscovery(access.Address, cacheDirectory(), clusterKey); err != nil {
+			if err := files.ShareDiscovery(access.Address, connection.CacheDirectory(), clusterKey); err != nil {
 				log.Debug("cannot keep kubectl's discovery cache", zap.Error(err))
 			}
 		}
@@ -57,20 +59,20 @@ func (o *runOptions) prepare(
 		if args, warning, err = files.GuardShell(args, environment); err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(s.err, "kuberelay: this shell uses the context %s with %s; exit ends it\n", name, o.describePermissions())
+		fmt.Fprintf(s.Err, "kuberelay: this shell uses the context %s with %s; exit ends it\n", name, o.describePermissions())
 		if warning != "" && limits.Narrowed {
-			fmt.Fprintln(s.err, "warning:", warning)
+			fmt.Fprintln(s.Err, "warning:", warning)
 		}
 	}
 	if len(environment.Ignored) > 0 {
-		fmt.Fprintf(s.err, "warning: the command uses the context %s, and not what is named by %s\n",
+		fmt.Fprintf(s.Err, "warning: the command uses the context %s, and not what is named by %s\n",
 			name, message.List(environment.Ignored))
 	}
 	command := exec.CommandContext(context.Background(), args[0], args[1:]...) // the command handles signals itself
 	command.Env = environment.List()
 	command.Stdin = os.Stdin
-	command.Stdout = s.out
-	command.Stderr = s.err
+	command.Stdout = s.Out
+	command.Stderr = s.Err
 	return command, nil
 }
 
@@ -87,13 +89,13 @@ func runRestricted(command *exec.Cmd, signals <-chan os.Signal, files *runfiles.
 }
 
 // keepSaved keeps what the command has saved in its kubeconfig, and says where.
-func keepSaved(s streams, files *runfiles.Directory) error {
+func keepSaved(s command.Streams, files *runfiles.Directory) error {
 	all, err := files.KeepSaved()
 	for _, kept := range all {
-		fmt.Fprintf(s.err, "warning: the command has saved a server or credential in its temporary kubeconfig, and not in yours; "+
+		fmt.Fprintf(s.Err, "warning: the command has saved a server or credential in its temporary kubeconfig, and not in yours; "+
 			"it is kept in %s: copy what you need from that file, and delete it\n", kept.Path)
 		if kept.NotAtHome != nil {
-			fmt.Fprintf(s.err, "warning: a reboot may delete that file, so move it; it could not be written to ~/.kube: %v\n", kept.NotAtHome)
+			fmt.Fprintf(s.Err, "warning: a reboot may delete that file, so move it; it could not be written to ~/.kube: %v\n", kept.NotAtHome)
 		}
 	}
 	return err
@@ -103,7 +105,7 @@ func keepSaved(s streams, files *runfiles.Directory) error {
 func (o *runOptions) describePermissions() string {
 	own := strings.Join(o.limits, " ")
 	outer := message.OneLine(os.Getenv(runfiles.Variable))
-	if outer == "" || o.conn.kubeconfig != "" {
+	if outer == "" || o.conn.Kubeconfig != "" {
 		return cmp.Or(own, "all of your permissions")
 	}
 	return fmt.Sprintf("%s (started inside kuberelay run: %s)", cmp.Or(own, "no restrictions of its own"), outer)

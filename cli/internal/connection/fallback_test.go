@@ -1,4 +1,4 @@
-package cli
+package connection
 
 import (
 	"fmt"
@@ -13,11 +13,11 @@ import (
 )
 
 // connectionWith returns a connection with the flags.
-func connectionWith(t *testing.T, flags ...string) *connection {
+func connectionWith(t *testing.T, flags ...string) *Flags {
 	t.Helper()
-	c := new(connection)
+	c := new(Flags)
 	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
-	c.addFlags(fs, fs)
+	c.AddFlags(fs, fs)
 	if err := fs.Parse(flags); err != nil {
 		t.Fatal(err)
 	}
@@ -42,10 +42,10 @@ func TestAKubeconfigWithoutAServerIsBlamedForLocalhost(t *testing.T) {
 	} {
 		write(t, file, tc.text)
 		c := connectionWith(t, "--kubeconfig="+file, tc.flag)
-		if _, err := c.load(); err != nil {
+		if _, err := c.Load(); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if got := c.fallback(); !strings.Contains(got, tc.want) || strings.HasSuffix(got, "; using localhost:8080") != (tc.want != "") {
+		if got := c.Fallback(); !strings.Contains(got, tc.want) || strings.HasSuffix(got, "; using localhost:8080") != (tc.want != "") {
 			t.Errorf("%s: the warning is %q, want %q", name, got, tc.want)
 		}
 	}
@@ -56,12 +56,12 @@ func TestAFollowedKubeconfigDoesNotMoveToLocalhost(t *testing.T) {
 	c := connectionWith(t, "--kubeconfig="+file)
 	c.follows = true
 	write(t, file, twoContexts+"current-context: prod")
-	if _, err := c.load(); err != nil {
+	if _, err := c.Load(); err != nil {
 		t.Fatal(err)
 	}
 	for current, want := range map[string]string{"typo": "has no cluster with a server", `""`: "has no current context"} {
 		write(t, file, twoContexts+"current-context: "+current)
-		if _, err := c.load(); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := c.Load(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with the context %s: %v, want %q", current, err, want)
 		}
 	}
@@ -107,13 +107,13 @@ func TestThePodsClusterDoesNotReplaceAnUnusableKubeconfig(t *testing.T) {
 	} {
 		write(t, file, tc.text)
 		t.Setenv("KUBECONFIG", tc.files)
-		r, err := connectionWith(t, "--as=deployer").load()
+		r, err := connectionWith(t, "--as=deployer").Load()
 		if tc.refused != strings.Contains(fmt.Sprint(err), file) || !tc.refused && (err != nil || r.BearerToken != "of-the-pod") {
 			t.Errorf("%s: %v, %v", name, r, err)
 		}
 		follower := connectionWith(t, "--as=deployer")
 		follower.follows = true
-		if r, err := follower.load(); err != nil || tc.refused != (r.BearerToken == "") {
+		if r, err := follower.Load(); err != nil || tc.refused != (r.BearerToken == "") {
 			t.Errorf("%s, with --follow-kubeconfig: %v, %v", name, r, err)
 		}
 	}
@@ -122,7 +122,7 @@ func TestThePodsClusterDoesNotReplaceAnUnusableKubeconfig(t *testing.T) {
 func TestRequestFlagsDoNotHideTheNamespace(t *testing.T) {
 	t.Setenv("KUBECONFIG", "")
 	for _, flag := range []string{"--disable-compression", "--proxy-url=http://egress.test"} {
-		if _, current, err := connectionWith(t, flag).currentContext(); err != nil || current.Namespace != "default" {
+		if _, current, err := connectionWith(t, flag).CurrentContext(); err != nil || current.Namespace != "default" {
 			t.Errorf("%s: the namespace is %q: %v", flag, current.Namespace, err)
 		}
 	}
@@ -140,11 +140,11 @@ func TestRequestFlagsCompleteAKubeconfig(t *testing.T) {
 users: [{name: a, user: {%s}}]
 contexts: [{name: a, context: {cluster: a, user: a, namespace: shop}}]
 current-context: a`, tc.cluster, tc.user))
-		_, current, err := connectionWith(t, "--kubeconfig="+file, tc.flag).currentContext()
+		_, current, err := connectionWith(t, "--kubeconfig="+file, tc.flag).CurrentContext()
 		if err != nil || current.Namespace != "shop" {
 			t.Errorf("%s: the namespace is %q: %v", name, current.Namespace, err)
 		}
-		if _, _, err := connectionWith(t, "--kubeconfig="+file).currentContext(); err == nil {
+		if _, _, err := connectionWith(t, "--kubeconfig="+file).CurrentContext(); err == nil {
 			t.Errorf("%s: no error without the flag", name)
 		}
 	}
@@ -165,16 +165,16 @@ func TestFlagsKeepAPodsServiceAccount(t *testing.T) {
 		},
 	} {
 		c := connectionWith(t, strings.Fields(flags)...)
-		if r, err := c.load(); err != nil || r.BearerToken != "of-the-pod" || !applied(r) || c.fallback() != "" {
-			t.Errorf("%s: %v, %v, with the warning %q", flags, r, err, c.fallback())
+		if r, err := c.Load(); err != nil || r.BearerToken != "of-the-pod" || !applied(r) || c.Fallback() != "" {
+			t.Errorf("%s: %v, %v, with the warning %q", flags, r, err, c.Fallback())
 		}
 	}
-	if r, err := connectionWith(t, "--server=https://other.test", "--disable-compression").load(); err != nil || r.BearerToken != "" {
+	if r, err := connectionWith(t, "--server=https://other.test", "--disable-compression").Load(); err != nil || r.BearerToken != "" {
 		t.Errorf("another server gets the pod's token (%v)", err)
 	}
 	c := connectionWith(t, "--disable-compression")
-	c.promoteServer([]string{"https://other.test"})
-	if r, err := c.load(); err != nil || r.Host != "https://other.test" || r.BearerToken != "" {
+	c.PromoteServer([]string{"https://other.test"})
+	if r, err := c.Load(); err != nil || r.Host != "https://other.test" || r.BearerToken != "" {
 		t.Errorf("with --servers: %v, %v", r, err)
 	}
 	file := filepath.Join(t.TempDir(), "config")
@@ -182,7 +182,7 @@ func TestFlagsKeepAPodsServiceAccount(t *testing.T) {
 	c.follows = true
 	for _, current := range []string{"prod", `""`} {
 		write(t, file, twoContexts+"current-context: "+current)
-		if r, err := c.load(); (err == nil) != (current == "prod") {
+		if r, err := c.Load(); (err == nil) != (current == "prod") {
 			t.Errorf("a followed kubeconfig with the context %s: %v, %v", current, r, err)
 		}
 	}

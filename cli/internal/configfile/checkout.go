@@ -1,4 +1,4 @@
-package cli
+package configfile
 
 import (
 	"encoding/json"
@@ -13,9 +13,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-// readPermissions is [readConfiguration] for the commands that only report who may do what. They also work without
+// ReadPermissions is [Read] for the commands that only report who may do what. They also work without
 // the hostFile, as in a repository, unless the permissions depend on it.
-func readPermissions(path string) (*config.Configuration, error) {
+func ReadPermissions(path string) (*config.Configuration, error) {
 	data, err := strictyaml.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("--config: %w", err)

@@ -1,4 +1,4 @@
-package cli
+package setupcmd
 
 import (
 	"os"
@@ -25,18 +25,6 @@ func TestReservedUsersNeedNotBeInEtcPasswd(t *testing.T) {
 	for name, want := range map[string]bool{"the-overflow": true, "the-admin": true, "the-person": false} {
 		if got := isReservedUser(name); got != want {
 			t.Errorf("%s: reserved is %t, want %t", name, got, want)
-		}
-	}
-}
-
-func TestTheServiceUserNeedNotBeInEtcPasswd(t *testing.T) {
-	for program, script := range map[string]string{
-		"getent": "echo kuberelay:x:700500:700501::/:/bin/false",
-		"id":     "case $1 in -u) echo 700500;; *) echo 700501 4;; esac",
-	} {
-		withSystemAccounts(t, map[string]string{program: script})
-		if owner := serviceUser(); owner == nil || owner.UID != 700500 || owner.GID != 700501 {
-			t.Errorf("with only %s, the owner is %+v", program, owner)
 		}
 	}
 }

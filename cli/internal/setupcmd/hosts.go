@@ -1,8 +1,13 @@
-package cli
+package setupcmd
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
 
-func newHosts(s streams) *cobra.Command {
+	"github.com/kuberelay/kuberelay/cli/internal/command"
+)
+
+// NewHosts returns the command kuberelay hosts.
+func NewHosts(s command.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hosts COMMAND",
 		Short: "Add, list, update, drain and remove kuberelay hosts",
@@ -13,10 +18,10 @@ Add and update hosts on the host with the CA key, which is authority.key beside
 the configuration. That is the first host at the beginning. If it is lost, copy
 the key from your backup to any other host, which then does all that it did.`,
 		DisableFlagsInUseLine: true,
-		Args:                  knownCommand,
+		Args:                  command.KnownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands", newHostsAdd(s), newHostsList(s), newHostsUpdate(s),
+	command.AddCommands(cmd, "Commands", newHostsAdd(s), newHostsList(s), newHostsUpdate(s),
 		newHostsDrain(s), newHostsUndrain(s), newHostsRemove(s))
 	return cmd
 }

@@ -7,37 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 )
-
-// within runs a command in this process, under a root that has no other.
-func within(t *testing.T, make func(streams) *cobra.Command, args ...string) result {
-	t.Helper()
-	directory := t.TempDir()
-	open := func(name string) *os.File {
-		f, err := os.Create(filepath.Join(directory, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { f.Close() })
-		return f
-	}
-	s := streams{out: open("out"), err: open("err")}
-	cmd := make(s)
-	cmd.SilenceErrors, cmd.SilenceUsage = true, true
-	cmd.SetArgs(args)
-	code := report(s.err, cmd.Execute())
-	read := func(name string) string {
-		data, err := os.ReadFile(filepath.Join(directory, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(data)
-	}
-	return result{code, read("out"), read("err")}
-}
 
 const checkedKubeconfig = `apiVersion: v1
 kind: Config
@@ -74,7 +46,7 @@ func checked(t *testing.T, change func(string) string, flags ...string) (result,
 			t.Fatal(err)
 		}
 	}
-	return within(t, newCheck, append(flags, "--config="+file)...), file
+	return run(t, "kuberelay", append([]string{"check", "--config=" + file}, flags...)...), file
 }
 
 func TestCheckAgainstTheRunningProcess(t *testing.T) {
@@ -91,13 +63,6 @@ func TestCheckAgainstTheRunningProcess(t *testing.T) {
 	}
 	if got, _ = checked(t, more, "--against-running", "--control-socket=/none"); got.code == 0 || !strings.Contains(got.stderr, "kuberelay is not running") {
 		t.Errorf("%+v, want that it is not running", got)
-	}
-}
-
-func TestCheckTellsRecordingsFromRights(t *testing.T) {
-	const want = "A reload changes nobody's permissions.\nAfter a reload, earlier recordings stay in /a."
-	if got := comparisonText("A reload", []string{"earlier recordings stay in /a"}); got != want {
-		t.Errorf("%q, want %q", got, want)
 	}
 }
 
@@ -128,16 +93,16 @@ func TestCheckOfABadFile(t *testing.T) {
 
 func TestCheckOfNoFile(t *testing.T) {
 	want := result{1, "/no/such/file: cannot be read: no such file or directory\n", "error: 1 problem in /no/such/file\n"}
-	if got := within(t, newCheck, "--config=/no/such/file"); got != want {
+	if got := run(t, "kuberelay", "check", "--config=/no/such/file"); got != want {
 		t.Errorf("check: %+v, want %+v", got, want)
 	}
-	if got := within(t, newCheck, "extra"); got.code != exitUsage {
-		t.Errorf("check extra: %+v, want exit code %d", got, exitUsage)
+	if got := run(t, "kuberelay", "check", "extra"); got.code != command.ExitUsage {
+		t.Errorf("check extra: %+v, want exit code %d", got, command.ExitUsage)
 	}
 }
 
 func TestSchemaIsPrinted(t *testing.T) {
-	got := within(t, newSchema)
+	got := run(t, "kuberelay", "schema")
 	var schema struct {
 		Schema     string `json:"$schema"`
 		Properties map[string]any
@@ -155,7 +120,7 @@ func TestCheckSaysWhenOnlyCredentialFilesFail(t *testing.T) {
 		dir := t.TempDir()
 		write(t, dir+"/kubeconfig", kubeconfig)
 		write(t, dir+"/config.yaml", strings.ReplaceAll(checkedConfig, "DIR", dir))
-		r := within(t, newCheck, "--config="+dir+"/config.yaml")
+		r := run(t, "kuberelay", "check", "--config="+dir+"/config.yaml")
 		if r.code != 1 || strings.Contains(r.stderr, "only credential files fail") != want {
 			t.Errorf("%+v, want exit code 1, and the remark: %t", r, want)
 		}

@@ -68,7 +68,7 @@ func TestCheckRefusesWhatServeDoesNotStartWith(t *testing.T) {
 				}
 			}
 			file := filepath.Join(dir, "config.yaml")
-			got := within(t, newCheck, "--config="+file)
+			got := run(t, "kuberelay", "check", "--config="+file)
 			if (got.code == 0) != (c.want == "") || !strings.Contains(got.stdout, strings.ReplaceAll(c.want, "DIR", dir)) {
 				t.Errorf("check: %+v, want %q", got, c.want)
 			}

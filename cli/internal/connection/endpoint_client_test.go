@@ -1,6 +1,7 @@
-package cli
+package connection
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -9,9 +10,19 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
+
+func TestAPanicWhileAHostIsAskedCountsAsNoAnswer(t *testing.T) {
+	plant.Twice(t, "choice of a host")
+	f := &EndpointClient{hosts: make([]endpointHost, 2)}
+	if err := f.choose(t.Context()); !errors.Is(err, guard.ErrPanicked) {
+		t.Errorf("got %v, want the panics", err)
+	}
+}
 
 func TestAnAccessRequestMovesOnFromARemovedHost(t *testing.T) {
 	t.Parallel()
@@ -31,8 +42,8 @@ func TestAnAccessRequestMovesOnFromARemovedHost(t *testing.T) {
 		return endpointHost{s.Client(), s.URL}
 	}
 	post := func(all ...endpointHost) error {
-		f := &endpointClient{path: accesscontrol.GrantsPath, hosts: all}
-		return f.do(t.Context(), http.MethodPost, struct{}{}, new(struct{}))
+		f := &EndpointClient{path: accesscontrol.GrantsPath, hosts: all}
+		return f.Do(t.Context(), http.MethodPost, struct{}{}, new(struct{}))
 	}
 	removed := new(localreply.HostRemoved())
 	if err := post(host(removed), host(removed), host(nil)); err != nil || served.Load() != 1 {

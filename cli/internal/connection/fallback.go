@@ -1,4 +1,4 @@
-package cli
+package connection
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -23,8 +24,8 @@ const fallbackServer = "http://localhost:8080"
 // newClientConfig is a variable because a test cannot put a service account at the path where client-go looks for it.
 var newClientConfig = clientcmd.NewNonInteractiveDeferredLoadingClientConfig
 
-// fallback returns a warning if the last load found no server and used [fallbackServer]. Otherwise it returns "".
-func (c *connection) fallback() string {
+// Fallback returns a warning if the last load found no server and used [fallbackServer]. Otherwise it returns "".
+func (c *Flags) Fallback() string {
 	if why := c.noServer.Load(); why != nil && *why != "" {
 		return *why + "; using localhost:8080"
 	}
@@ -32,13 +33,13 @@ func (c *connection) fallback() string {
 }
 
 // whyNoServer says why a kubeconfig leads to no server. It returns "" if it does lead to one.
-func (c *connection) whyNoServer(kubeconfig clientcmd.ClientConfig) string {
-	if !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists) {
+func (c *Flags) whyNoServer(kubeconfig clientcmd.ClientConfig) string {
+	if !slices.ContainsFunc(c.Rules().GetLoadingPrecedence(), command.Exists) {
 		return "no kubeconfig found (KUBECONFIG, ~/.kube/config)"
 	}
 	k, _ := kubeconfig.RawConfig() // it has been loaded
-	context := cmp.Or(c.overrides.CurrentContext, k.CurrentContext)
-	cluster := c.overrides.Context.Cluster
+	context := cmp.Or(c.Overrides.CurrentContext, k.CurrentContext)
+	cluster := c.Overrides.Context.Cluster
 	if cluster == "" {
 		if _, _, err := kubecred.ReadContext(kubeconfig, context); err != nil {
 			return err.Error()
@@ -57,18 +58,13 @@ func (c *connection) whyNoServer(kubeconfig clientcmd.ClientConfig) string {
 	return ""
 }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return !errors.Is(err, os.ErrNotExist)
-}
-
 // lostServer is the error of a followed kubeconfig that no longer leads to a server.
-func (c *connection) lostServer() error {
+func (c *Flags) lostServer() error {
 	text := "the kubeconfig's context has no cluster with a server: correct it, or choose another with kubectl config use-context"
-	if name, _, _ := c.currentContext(); name == "" {
+	if name, _, _ := c.CurrentContext(); name == "" {
 		text = "the kubeconfig has no current context: choose one with kubectl config use-context"
 	}
-	return unusableError{errors.New(text), text}
+	return UnusableError{errors.New(text), text}
 }
 
 // withoutRequestFlags returns the overrides without the flags that name neither a server nor a credential. client-go
@@ -86,11 +82,11 @@ func withoutRequestFlags(o clientcmd.ConfigOverrides) *clientcmd.ConfigOverrides
 
 // serviceAccount returns the connection of the pod's service account, with the request flags of loaded. It returns nil
 // outside a pod, and if this or an earlier load has found a server.
-func (c *connection) serviceAccount(loaded *rest.Config, noServer string, o clientcmd.ConfigOverrides) *rest.Config {
+func (c *Flags) serviceAccount(loaded *rest.Config, noServer string, o clientcmd.ConfigOverrides) *rest.Config {
 	if noServer == "" || c.servers || c.ownServer.Load() {
 		return nil
 	}
-	account, err := newClientConfig(c.loader(), withoutRequestFlags(o)).ClientConfig()
+	account, err := newClientConfig(c.Loader(), withoutRequestFlags(o)).ClientConfig()
 	if err != nil || account.Host == fallbackServer {
 		return nil
 	}
@@ -102,12 +98,12 @@ func (c *connection) serviceAccount(loaded *rest.Config, noServer string, o clie
 
 // namedKubeconfig describes what the user has named that may mean another cluster than the pod's: a cluster, or a
 // file that is missing. It returns "" if there is nothing, as in a file that only sets the namespace.
-func (c *connection) namedKubeconfig(kubeconfig clientcmd.ClientConfig) string {
-	files := c.rules().GetLoadingPrecedence()
-	isMissing := func(path string) bool { return path != "" && !exists(path) }
+func (c *Flags) namedKubeconfig(kubeconfig clientcmd.ClientConfig) string {
+	files := c.Rules().GetLoadingPrecedence()
+	isMissing := func(path string) bool { return path != "" && !command.Exists(path) }
 	k, _ := kubeconfig.RawConfig() // it has been loaded
-	context := cmp.Or(k.Contexts[cmp.Or(c.overrides.CurrentContext, k.CurrentContext)], new(api.Context))
-	if len(k.Clusters) > 0 || cmp.Or(c.overrides.Context.Cluster, context.Cluster) != "" {
+	context := cmp.Or(k.Contexts[cmp.Or(c.Overrides.CurrentContext, k.CurrentContext)], new(api.Context))
+	if len(k.Clusters) > 0 || cmp.Or(c.Overrides.Context.Cluster, context.Cluster) != "" {
 		return message.OneLine(cmp.Or(strings.Join(slices.DeleteFunc(files, isMissing), " or "), "--cluster"))
 	}
 	if i := slices.IndexFunc(files, isMissing); i >= 0 && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" {

@@ -1,0 +1,3 @@
+// Package accesscmd has the commands that control access: can-i, requests, approve, deny, revoke, certificates
+// and sessions.
+package accesscmd

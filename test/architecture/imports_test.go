@@ -59,6 +59,8 @@ func (l layers) forbid(pkg, imported string) string {
 		return fmt.Sprintf("the layer %q is above %q", to.layer, from.layer)
 	case from.layer == separate && to.layer == separate && from.folder != to.folder:
 		return "the " + separate + " do not import each other; daemon connects them with functions"
+	case strings.HasPrefix(imported, "cli/internal/") && strings.HasSuffix(imported, "cmd") && pkg != "cli":
+		return "only cli imports a group of commands; what groups share is in a package of its own"
 	}
 	return ""
 }
@@ -90,6 +92,8 @@ func TestImportsThatTheLayersForbid(t *testing.T) {
 		{"internal/net/listen", "config", "is above"},
 		{"cli", "internal/testing/fakeapi", "is above"},
 		{"health", "balancer", "do not import each other"},
+		{"cli", "cli/internal/usecmd", ""},
+		{"cli/internal/setupcmd", "cli/internal/usecmd", "only cli imports"},
 		{"internal/new", "config", "in no layer"},
 	} {
 		if got := layers.forbid(tt.pkg, tt.imported); (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {

@@ -61,6 +61,15 @@ func TestTheMapIsComplete(t *testing.T) {
 	}
 }
 
+// With a proxy and an internal/proxy, a reader has to search both.
+func TestNoFolderHasATwin(t *testing.T) {
+	for folder := range mappedFolders(t) {
+		if exists(path.Join("internal", folder)) {
+			t.Errorf("%s has the twin internal/%[1]s: merge them, or name the feature", folder)
+		}
+	}
+}
+
 // mappedFolders returns the folders that the map names, as paths below the root.
 func mappedFolders(t *testing.T) map[string]bool {
 	t.Helper()

@@ -34,7 +34,7 @@ host. The output shows which hosts applied the removal.
 The other hosts no longer wait for the host, reconnect to it or relay through
 it. Every "kuberelay proxy" learns of the removal at its next health check. It
 then stops sending requests and credentials to the host, even if the host is in
-its kubeconfig. Proxies and hosts that run v0.2.0 or older ignore the removal.
+its kubeconfig.
 
 Once the removed host learns of it, that host responds to all clients with 503,
 and ends open requests after gracePeriod. It keeps serving if it reaches no

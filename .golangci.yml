@@ -1,4 +1,4 @@
-# Run by make lint, as a Go tool of the module hack/lint.
+# Run by make lint, as a Go tool of the module hack.
 version: "2"
 
 run:
@@ -119,7 +119,7 @@ linters:
       - path: ^health/transport\.go$
         linters: [gosec]
         text: G125 # The path is that of a health check, and no client chooses it.
-      - path: ^(cli/doctor_table|hack/apidiff/main)\.go$
+      - path: ^cli/doctor_table\.go$
         linters: [gosec]
         text: G602 # A condition before the index keeps it in range.
       - path: ^internal/workstation/login/cache\.go$

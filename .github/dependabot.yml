@@ -6,18 +6,13 @@ updates:
 - package-ecosystem: gomod
   directories:
   - /
-  - /hack/apidiff
-  - /hack/lint
-  - /hack/macos
+  - /hack
   - /hack/package
-  - /hack/protobuf
   - /test/e2e
   - /test/lab
-  - /test/lab/clients/conformance
   - /test/lab/components
   - /test/lab/kwok
-  - /test/logs
-  - /test/oidc
+  - /test/reference
   schedule: {interval: weekly}
   # Kubernetes' modules only work in one version.
   groups:

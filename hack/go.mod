@@ -1,12 +1,18 @@
-// The linter, in a module of its own so that its dependencies stay out of the
-// product's. Run it with: make lint
-module github.com/kuberelay/kuberelay/hack/lint
+// The linters and generators, in a module of their own so that their dependencies stay out of the product's.
+module github.com/kuberelay/kuberelay/hack
 
 go 1.27.0
 
-tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+tool (
+	github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	golang.org/x/tools/cmd/deadcode
+)
 
-require golang.org/x/tools v0.54.0
+require (
+	github.com/bufbuild/protocompile v0.14.1
+	golang.org/x/tools v0.54.0
+	google.golang.org/protobuf v1.36.12
+)
 
 require (
 	4d63.com/gocheckcompilerdirectives v1.4.0 // indirect
@@ -211,8 +217,8 @@ require (
 	golang.org/x/mod v0.44.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/telemetry v0.0.0-20261209163622-71384a4e5764 // indirect
 	golang.org/x/text v0.43.0 // indirect
-	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/ini.v1 v1.67.0 // indirect
 	gopkg.in/yaml.v2 v2.4.0 // indirect
 	gopkg.in/yaml.v3 v3.0.1 // indirect

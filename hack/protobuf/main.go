@@ -36,7 +36,7 @@ func write(path string) error {
 	return os.WriteFile(file, []byte(code), 0o600)
 }
 
-// root is the repository's, seen from this module.
+// root is the repository's, seen from this folder.
 const root = "../.."
 
 // generate returns the Go code for the .proto file name, and where it belongs.

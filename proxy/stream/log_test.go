@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// test/logs holds a Log against Kubernetes' own log reader. These are the single rules.
+// test/reference/logs holds a Log against Kubernetes' own log reader. These are the single rules.
 
 const stampFormat = "2006-01-02T15:04:05.000000000Z07:00"
 

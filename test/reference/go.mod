@@ -1,6 +1,6 @@
-// Compares kuberelay with kube-apiserver's own OpenID Connect authenticator. A module of its
-// own: that authenticator needs CEL and much else that the product does not.
-module github.com/kuberelay/kuberelay/test/oidc
+// Compares kuberelay with Kubernetes' own code: the kubelet's log reader, and kube-apiserver's OpenID
+// Connect authenticator. These need CEL and much else that the product does not.
+module github.com/kuberelay/kuberelay/test/reference
 
 go 1.27.0
 
@@ -8,17 +8,23 @@ require (
 	github.com/coreos/go-oidc/v3 v3.22.0
 	github.com/kuberelay/kuberelay v0.0.0
 	k8s.io/apiserver v0.38.0
+	k8s.io/cri-api v0.38.0
+	k8s.io/cri-client v0.38.0
 )
+
+replace github.com/kuberelay/kuberelay => ../..
 
 require (
 	cel.dev/cel-go v0.33.4 // indirect
 	cel.dev/expr v0.25.3 // indirect
+	github.com/Microsoft/go-winio v0.6.2 // indirect
 	github.com/antlr4-go/antlr/v4 v4.13.1 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/blang/semver/v4 v4.0.0 // indirect
 	github.com/cenkalti/backoff/v7 v7.0.3 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/felixge/httpsnoop v1.1.0 // indirect
+	github.com/fsnotify/fsnotify v1.9.0 // indirect
 	github.com/fxamacker/cbor/v2 v2.10.0 // indirect
 	github.com/go-jose/go-jose/v4 v4.1.9 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
@@ -36,6 +42,7 @@ require (
 	github.com/spf13/pflag v1.1.0 // indirect
 	github.com/x448/float16 v0.8.4 // indirect
 	go.opentelemetry.io/auto/sdk v1.2.2 // indirect
+	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.73.0 // indirect
 	go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.73.0 // indirect
 	go.opentelemetry.io/otel v1.48.0 // indirect
 	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.48.0 // indirect
@@ -75,5 +82,3 @@ require (
 	sigs.k8s.io/structured-merge-diff/v7 v7.0.1 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
-
-replace github.com/kuberelay/kuberelay => ../..

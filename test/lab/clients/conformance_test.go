@@ -23,7 +23,7 @@ const fixedName = "CustomResourceDefinition.Watch"
 func TestConformance(t *testing.T) {
 	install(t, "kube-controller-manager")
 	install(t, "kube-scheduler")
-	build(t, "conformance", "conformance", ".")
+	build(t, "conformance", "../components", "./conformance")
 	direct := newShell(t)
 	direct.export("KUBECONFIG", cluster.Kubeconfig())
 	startControllers(direct, "--leader-elect=false")

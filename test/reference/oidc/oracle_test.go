@@ -110,7 +110,7 @@ type difference struct {
 
 func documented(t *testing.T) (all []difference) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/identity-providers.md")
+	page, err := os.ReadFile("../../../docs/identity-providers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/hack/lint/locks/testdata/pool"
+	"github.com/kuberelay/kuberelay/hack/locks/testdata/pool"
 )
 
 type cluster struct {

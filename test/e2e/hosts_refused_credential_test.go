@@ -33,7 +33,7 @@ func TestHostsServeWritesWithoutTheirServiceAccount(t *testing.T) {
 	s.nodes[0].byToken(user) // writes the kubeconfig
 	kubeconfig := "--kubeconfig=" + filepath.Join(user.home, "token.kubeconfig")
 	var proxies []*relay
-	for _, program := range []string{kuberelay, release(t, "v0.12.0")} {
+	for _, program := range []string{kuberelay, lastRelease(t)} {
 		r := startProxyCommand(t, []string{program}, kubeconfig)
 		r.awaitAllReady(addresses(s.nodes...), learning)
 		proxies = append(proxies, r)

@@ -5,8 +5,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // A proxy of each release uses hosts of either or both, while these restart in turn.
@@ -15,10 +13,7 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 		t.Skip("builds another release: set KUBERELAY_E2E_LONG=1")
 	}
 	t.Parallel()
-	last, err := lab.LastRelease()
-	check(t, err)
-	earlier := release(t, last)
-	withoutLatency := release(t, "v0.11.0") // the last release that neither reports nor shows it
+	earlier := lastRelease(t)
 	for name, programs := range map[string]struct {
 		proxy string
 		hosts []string
@@ -27,7 +22,6 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 		"an earlier proxy and mixed hosts": {earlier, []string{kuberelay, kuberelay, earlier}},
 		"earlier hosts":                    {kuberelay, []string{earlier, earlier, earlier}},
 		"mixed hosts":                      {kuberelay, []string{earlier, earlier, kuberelay}},
-		"hosts of three releases":          {kuberelay, []string{withoutLatency, earlier, kuberelay}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := startService(t, newMeshNetwork(t, meshNodes))
@@ -44,10 +38,9 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 			kubeconfig := "--kubeconfig=" + filepath.Join(user.home, "token.kubeconfig")
 			r := startProxyCommand(t, []string{programs.proxy}, kubeconfig, "--policy=round-robin")
 			r.awaitAllReady(addresses(s.nodes...), learning)
-			r.await("only hosts that report their latency have one", time.Minute, func(all map[string]upstream) bool {
-				for i, n := range s.nodes {
-					want := programs.proxy != withoutLatency && programs.hosts[i] != withoutLatency
-					if known := all[n.address].HostLatency > 0; known != want {
+			r.await("each host has a latency", time.Minute, func(all map[string]upstream) bool {
+				for _, n := range s.nodes {
+					if all[n.address].HostLatency <= 0 {
 						return false
 					}
 				}

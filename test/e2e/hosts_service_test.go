@@ -18,14 +18,12 @@ import (
 // service is a mesh whose hosts advertise their listeners and relay for each other.
 type service struct {
 	*mesh
-	plain []string // each host's listener, as a release knows it
-	relay []string // each host's relay section
 }
 
 // relayPort is that of a host with its own namespace.
 const relayPort = 7947
 
-// startService starts three hosts; those in old run the release.
+// startService starts three hosts; those in old run the last release.
 func startService(t *testing.T, network *meshNetwork, old ...int) *service {
 	t.Helper()
 	s := &service{}
@@ -33,27 +31,17 @@ func startService(t *testing.T, network *meshNetwork, old ...int) *service {
 	alice, loads, clients := meshPeople(t)
 	s.mesh = startMesh(t, network, meshOptions{clients: clients, edit: func(n *meshNode) {
 		host := network.gossipHost(n.index)
-		s.plain = append(s.plain, n.setup.listeners[0])
-		s.relay = append(s.relay, fmt.Sprintf(`, relay: {bindAddress: "%s:%s", %s}`, host, network.port(host, relayPort), files[n.index]))
-		s.install(n, slices.Contains(old, n.index))
+		n.more = fmt.Sprintf(`, relay: {bindAddress: "%s:%s", %s}`, host, network.port(host, relayPort), files[n.index])
+		n.setup.listeners[0] = fmt.Sprintf(`{advertiseURL: "https://%s", %s`, n.address, n.setup.listeners[0][1:])
+		n.setup.program = kuberelay
+		if slices.Contains(old, n.index) {
+			n.setup.program = lastRelease(t)
+		}
+		n.describe()
+		n.write(t)
 	}})
 	s.alice, s.loads = alice, loads
 	return s
-}
-
-// install gives a host the release or the program under test for its next start, each with
-// the fields that it knows.
-func (s *service) install(n *meshNode, old bool) {
-	t := n.mesh.t
-	t.Helper()
-	if old {
-		n.setup.program, n.setup.listeners[0], n.more = release(t, oldestRelease), s.plain[n.index], ""
-	} else {
-		n.setup.program, n.more = kuberelay, s.relay[n.index]
-		n.setup.listeners[0] = fmt.Sprintf(`{advertiseURL: "https://%s", %s`, n.address, s.plain[n.index][1:])
-	}
-	n.describe()
-	n.write(t)
 }
 
 // startClient runs `kuberelay proxy` with a kubeconfig that names only the first host. It
@@ -91,15 +79,14 @@ func relayFiles(t *testing.T) (fields []string) {
 	return fields
 }
 
-// oldestRelease is the oldest release whose hosts must work with today's.
-const oldestRelease = "v0.1.0"
-
-// release returns the program of a release, or skips the test.
-func release(t *testing.T, version string) string {
+// lastRelease returns the program of the last release, or skips the test.
+func lastRelease(t *testing.T) string {
 	t.Helper()
 	if given := os.Getenv("KUBERELAY_E2E_RELEASE"); given != "" {
 		return given
 	}
+	version, err := lab.LastRelease()
+	check(t, err)
 	program, err := buildRelease(t.Context(), version)
 	if errors.Is(err, lab.ErrNoHistory) {
 		t.Skipf("%v; or name the program in KUBERELAY_E2E_RELEASE", err)

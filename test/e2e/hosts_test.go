@@ -141,39 +141,25 @@ func TestHostsFailInTurn(t *testing.T) {
 	r.awaitState(first.address, "DOWN", time.Minute)
 }
 
-// TestHostsAreUpgraded upgrades each host from the release, under a client that was given the
-// first one's address. A release advertises nothing, so the client can use it only as that
-// first host, and would have nowhere to go if the first host were upgraded before the others.
-// So the first host begins new, and goes back to the release once the others are known.
+// TestHostsAreUpgraded upgrades each host from the last release, under a client that was given the
+// first one's address.
 func TestHostsAreUpgraded(t *testing.T) {
 	t.Parallel()
-	release(t, oldestRelease)
-	s := startService(t, newMeshNetwork(t, meshNodes), 1, 2)
+	lastRelease(t)
+	s := startService(t, newMeshNetwork(t, meshNodes), 0, 1, 2)
 	r := s.startClient(t.TempDir())
-	first := s.nodes[0]
-	r.awaitAllReady(addresses(first), learning)
+	all := addresses(s.nodes...)
+	r.awaitAllReady(all, learning)
 	f := startTraffic(t, r)
-	replace := func(n *meshNode, old bool) {
-		t.Helper()
+	for _, n := range s.nodes {
+		t.Logf("%s is upgraded with %d watches", nodeName(n.index), f.watchesAt(t, n))
 		n.end(syscall.SIGTERM)
-		s.install(n, old)
+		f.goOn()
+		n.setup.program = kuberelay
 		n.start(t)
 		s.awaitWhole(time.Minute)
-		code, _, body, err := n.byToken(s.alice).request(http.MethodGet, "/kuberelay/v1/hosts", "")
-		if err != nil || (code == http.StatusOK) == old {
-			t.Fatalf("%s (release: %t) answers a request for the hosts with HTTP %d %v %s", nodeName(n.index), old, code, err, body)
-		}
+		r.awaitAllReady(all, learning)
 	}
-	all := addresses(s.nodes...)
-	replace(s.nodes[1], false)
-	replace(s.nodes[2], false)
-	r.awaitAllReady(all, learning)
-	replace(first, true)
-	r.awaitAllReady(all, learning)
-	f.goOn()
-	t.Logf("%s is upgraded with %d watches", nodeName(0), f.watchesAt(t, first))
-	replace(first, false)
-	r.awaitAllReady(all, learning)
 	f.check(t.Context(), t)
 }
 
@@ -255,19 +241,16 @@ func TestHostsRelay(t *testing.T) {
 	f.check(t.Context(), t)
 }
 
-// TestHostsOfTwoReleases runs the second host as the release. Decisions pass both ways, clients
-// and the relay use only the new hosts, and the release serves on while a peer is cut off.
+// TestHostsOfTwoReleases runs the second host as the last release. Decisions pass both ways, a client
+// uses all hosts, and the release serves on while a peer is cut off.
 func TestHostsOfTwoReleases(t *testing.T) {
 	t.Parallel()
-	release(t, oldestRelease)
+	lastRelease(t)
 	s := startCuttableService(t, 1)
 	first, old, third := s.nodes[0], s.nodes[1], s.nodes[2]
 	running := s.startLoad(s.loads, old, third)
 	r := s.startClient(t.TempDir())
-	r.awaitAllReady(addresses(first, third), learning)
-	if all, err := r.upstreams(); err != nil || len(all) != 2 {
-		t.Errorf("the client knows %+v, %v; want the two new hosts", all, err)
-	}
+	r.awaitAllReady(addresses(s.nodes...), learning)
 
 	drained := first.setup.upstreams[2]
 	old.must("revoke", "alice")
@@ -282,9 +265,7 @@ func TestHostsOfTwoReleases(t *testing.T) {
 	}
 
 	s.network.cutServers(first.index)
-	if peer := first.awaitRelayed(""); peer != nodeName(third.index) {
-		t.Errorf("%s goes through %s, which has no relay", nodeName(first.index), peer)
-	}
+	first.awaitRelayed("")
 	if code, _, body, err := first.byToken(s.alice).request(http.MethodGet, "/api/v1/pods?limit=1", ""); code != http.StatusOK {
 		t.Errorf("a read through the peer: HTTP %d %v %s", code, err, body)
 	}

@@ -175,7 +175,6 @@ type randomRule struct {
 type generator struct {
 	*rand.Rand
 	kinds []*randomKind
-	plain bool // rules have neither except nor second verbs
 }
 
 func oneOf[T any](g generator, list ...T) T { return list[g.IntN(len(list))] }
@@ -201,17 +200,15 @@ func (g generator) rules() (all []randomRule) {
 		case 2:
 			r.ResourceNames = []string{oneOf(g, "old", "new")}
 		case 3, 4:
-			if !g.plain {
-				r.APIGroups, r.Resources, r.Verbs = []string{"*"}, []string{"*"}, oneOf(g, append(r.Verbs, "get", "create"), []string{"*"})
-				r.Except = []randomRule{{Resources: []string{k.resource}, Verbs: oneOf(g, nil, []string{"create"})}}
-			}
+			r.APIGroups, r.Resources, r.Verbs = []string{"*"}, []string{"*"}, oneOf(g, append(r.Verbs, "get", "create"), []string{"*"})
+			r.Except = []randomRule{{Resources: []string{k.resource}, Verbs: oneOf(g, nil, []string{"create"})}}
 		}
 		if k.namespaced && g.IntN(2) == 0 {
 			r.Namespaces = rulesNamespaces[:1]
 		}
 		all = append(all, r)
 		for _, help := range k.helps {
-			if g.IntN(3) == 0 && (!g.plain || slices.Contains(requestVerbs, help.Verbs[0])) {
+			if g.IntN(3) == 0 {
 				help.Namespaces = oneOf(g, nil, r.Namespaces)
 				all = append(all, help)
 			}

@@ -23,16 +23,14 @@ import (
 // a policy over the administrator's credential, and sends the same random requests as both. All
 // writes are dry runs, so that both meet the same objects.
 //
-//	KUBERELAY_E2E_RULES    the number of rule sets, with 25 requests each; default 24
-//	KUBERELAY_E2E_SEED     default 1
-//	KUBERELAY_E2E_RELEASE  the path of an earlier kuberelay; rules then have neither except nor
-//	                       second verbs, so that it starts
+//	KUBERELAY_E2E_RULES  the number of rule sets, with 25 requests each; default 24
+//	KUBERELAY_E2E_SEED   default 1
 func TestServePoliciesAllowNoMoreThanRoles(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
-	seed, release := numberFromEnv(t, "KUBERELAY_E2E_SEED", "1"), os.Getenv("KUBERELAY_E2E_RELEASE")
-	g := generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), kinds: furnishKinds(ctx, t), plain: release != ""}
-	c := setup{program: release, credentials: []string{"{name: admin, kubeconfig: {path: " + cluster.Kubeconfig() + "}}"}}
+	seed := numberFromEnv(t, "KUBERELAY_E2E_SEED", "1")
+	g := generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), kinds: furnishKinds(ctx, t)}
+	c := setup{credentials: []string{"{name: admin, kubeconfig: {path: " + cluster.Kubeconfig() + "}}"}}
 	var trials []trial
 	for i := range numberFromEnv(t, "KUBERELAY_E2E_RULES", "24") {
 		p := &person{name: fmt.Sprintf("rules-%d-%d", seed, i)}

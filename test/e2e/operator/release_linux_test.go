@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// earlierReleases are upgraded in the long form. v0.3.0 is the first release that has kuberelay join.
+// earlierReleases write files that the long form upgrades. v0.3.0 is the first release that has kuberelay join.
 var earlierReleases = []string{
 	"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0", "v0.10.0", "v0.11.0", "v0.12.0", "v0.13.0", "v0.14.0",
 }
@@ -22,12 +22,13 @@ func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
 		versions = append(versions, earlierReleases...)
 	}
 	for _, version := range versions {
-		t.Run(version, func(t *testing.T) { upgradeFrom(t, version) })
+		t.Run(version, func(t *testing.T) { upgradeFrom(t, version, version == last) })
 	}
 }
 
+// upgradeFrom upgrades three hosts whose files a release wrote. If mixed is set, one host keeps running that release.
 // The release is built from git's history, unless KUBERELAY_E2E_JOIN_RELEASE names its program.
-func upgradeFrom(t *testing.T, version string) {
+func upgradeFrom(t *testing.T, version string, mixed bool) {
 	built := os.Getenv("KUBERELAY_E2E_JOIN_RELEASE")
 	if built == "" {
 		built = filepath.Join(t.TempDir(), "kuberelay")
@@ -47,6 +48,9 @@ func upgradeFrom(t *testing.T, version string) {
 
 	// The revocation is only in the state file, since no other host has run yet.
 	upgraded.program, joined.program = kuberelay, kuberelay
+	if !mixed {
+		old.program = kuberelay
+	}
 	upgraded.start()
 	old.start()
 	joined.join()
@@ -76,14 +80,14 @@ func upgradeFrom(t *testing.T, version string) {
 	// Each release renews from the other's bundle, and this one's commands operate the other's daemon.
 	upgraded.run("kuberelay hosts add $CONFIG --replace " + old.address + " > new.bundle")
 	old.run("kuberelay renew $CONFIG new.bundle")
-	upgraded.run(release + " hosts add $CONFIG --replace " + joined.address + " > old.bundle")
+	upgraded.run(old.program + " hosts add $CONFIG --replace " + joined.address + " > old.bundle")
 	joined.run("kuberelay renew $CONFIG old.bundle")
 	old.run(kuberelay + " reload $CONFIG; " + kuberelay + " status $CONFIG; " + kuberelay + " doctor $CONFIG")
 	allow("alice", true)
 	allow("bob", false)
 
-	// Up to v0.8.0, a release sends only a hash of bob's name. The upgraded host adds the name, which hosts of both
-	// releases need once they have neither his client nor their state.
+	// A state file may have only a hash of bob's name. The upgraded host adds the name, which the other hosts
+	// need once they have neither his client nor their state.
 	for _, h := range hosts {
 		h.run(`sed -i 's/"bob"/"robert"/g; s/uid: 61242/uid: 61243/' $DIR/config.yaml; kuberelay reload $CONFIG`)
 	}
@@ -91,6 +95,6 @@ func upgradeFrom(t *testing.T, version string) {
 		h.stop()
 		h.run("rm $DIR/state/state.json")
 		h.start()
-		h.awaitOutput("tr -d ' ' < $DIR/state/state.json", `"client":"bob"`) // the status of v0.3.0 omits removed clients
+		h.awaitOutput("tr -d ' ' < $DIR/state/state.json", `"client":"bob"`)
 	}
 }

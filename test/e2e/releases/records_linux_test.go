@@ -16,14 +16,29 @@ import (
 
 const pods = "/api/v1/pods"
 
-func TestRevocationsWithAReleaseThatHasNoRecords(t *testing.T) {
+// A state file of v0.11.0 has only the names of revoked clients. Without a record, a rename would let the token in.
+func TestAnUpgradeAddsRecordsToAStateFile(t *testing.T) {
 	needLongRun(t)
 	old := buildRelease(t, "v0.11.0")
-	current := currentProgram(t)
-	t.Run("either host revokes and either lifts", func(t *testing.T) { revokeAndLift(t, old, current) })
-	t.Run("each opens the other's state file", func(t *testing.T) { exchangeStateFiles(t, old, current) })
-	t.Run("an upgrade adds the record", func(t *testing.T) { recordAfterUpgrade(t, old, current) })
-	t.Run("the release forwards a record", func(t *testing.T) { forwardRecord(t, old, current) })
+	h, peer := startPair(t, servePods(t), old, old, "ann", "ben")
+	h.run("revoke", "ann")
+	awaitPods("ann", http.StatusUnauthorized, h, peer)
+	h.stop()
+	peer.stop()
+	h.wantStoredRecord("ann", false)
+
+	h.program = currentProgram(t)
+	h.start()
+	h.awaitRecord("ann", fingerprint("ann"))
+	h.stop()
+	h.wantStoredRecord("ann", true)
+
+	h.rename("ann", "anna")
+	h.start()
+	awaitPods("ben", http.StatusOK, h)
+	awaitPods("ann", http.StatusUnauthorized, h)
+	h.run("revoke", "--lift", "ann")
+	awaitPods("ann", http.StatusOK, h)
 }
 
 func TestRevocationsWithTheLastRelease(t *testing.T) {
@@ -81,102 +96,6 @@ func TestTheLastReleaseIsNamedAndKeepsWhatItDoesNotUnderstand(t *testing.T) {
 	old.start()
 	old.awaitRecord(cutoff, "")
 	old.awaitRecord("nightly", "")
-}
-
-func revokeAndLift(t *testing.T, old, current string) {
-	clients := []string{"old-old", "old-new", "new-old", "new-new"} // who revokes, and who lifts
-	hosts := make(map[string]*host)
-	hosts["old"], hosts["new"] = startPair(t, servePods(t), old, current, clients...)
-	for _, client := range clients {
-		revoker, lifter, _ := strings.Cut(client, "-")
-		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
-		hosts[revoker].run("revoke", client)
-		awaitPods(client, http.StatusUnauthorized, hosts["old"], hosts["new"])
-		hosts["new"].awaitRecord(client, fingerprint(client))
-		hosts["old"].awaitRecord(client, "")
-
-		hosts[lifter].run("revoke", "--lift", client)
-		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
-	}
-	for _, client := range clients { // no later exchange has undone a lift
-		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
-	}
-}
-
-func exchangeStateFiles(t *testing.T, old, current string) {
-	upgraded, rolledBack := startPair(t, servePods(t), old, current, "by-old", "by-new", "served")
-	upgraded.run("revoke", "by-old")
-	rolledBack.run("revoke", "by-new")
-	revoked := []string{"by-old", "by-new"}
-	for _, client := range revoked {
-		upgraded.awaitRecord(client, "")
-		rolledBack.awaitRecord(client, fingerprint(client))
-	}
-	upgraded.stop()
-	rolledBack.stop()
-	for _, client := range revoked {
-		upgraded.wantStoredRecord(client, false)
-		rolledBack.wantStoredRecord(client, true)
-	}
-
-	// Each host runs alone with the other's program, so the revocations can come only from its state file.
-	upgraded.program = current
-	rolledBack.program = old
-	for _, h := range []*host{upgraded, rolledBack} {
-		h.start()
-		awaitPods("served", http.StatusOK, h)
-		for _, client := range revoked {
-			awaitPods(client, http.StatusUnauthorized, h)
-		}
-		h.stop()
-	}
-}
-
-func recordAfterUpgrade(t *testing.T, old, current string) {
-	h, peer := startPair(t, servePods(t), old, old, "ann", "ben")
-	h.run("revoke", "ann")
-	awaitPods("ann", http.StatusUnauthorized, h, peer)
-	h.stop()
-	h.wantStoredRecord("ann", false)
-
-	// Without a record, a rename and a restart let the token in.
-	peer.stop()
-	peer.rename("ann", "anna")
-	peer.start()
-	awaitPods("ann", http.StatusOK, peer)
-
-	h.program = current
-	h.start()
-	h.awaitRecord("ann", fingerprint("ann"))
-	h.stop()
-	h.wantStoredRecord("ann", true)
-	peer.stop()
-
-	h.rename("ann", "anna")
-	h.start()
-	awaitPods("ben", http.StatusOK, h)
-	awaitPods("ann", http.StatusUnauthorized, h)
-	h.run("revoke", "--lift", "ann")
-	awaitPods("ann", http.StatusOK, h)
-}
-
-func forwardRecord(t *testing.T, old, current string) {
-	api := servePods(t)
-	// The last host has ann's token under another name, so it cannot make the record itself.
-	last := newHost(t, "last", current)
-	between, first := startPair(t, api, old, current, "ann")
-	last.configureWithTokens(api, between, []string{"ann"})
-	last.rename("ann", "anna")
-
-	first.run("revoke", "ann")
-	between.awaitRecord("ann", "")
-	first.stop() // before the last host starts
-
-	last.start()
-	last.awaitRecord("ann", fingerprint("ann"))
-	awaitPods("ann", http.StatusUnauthorized, last)
-	between.run("revoke", "--lift", "ann")
-	awaitPods("ann", http.StatusOK, between, last)
 }
 
 func servePods(t *testing.T) *fakeapi.Server {

@@ -22,7 +22,7 @@ type situation struct {
 	healthy          bool // no alert fires, and status --strict passes
 	oneAddress       bool // kuberelay has no failover even before anything happens
 	hiddenFailover   bool // a load balancer fails over, which kuberelay cannot see
-	acrossReleases   bool // v0.12.0 has or shows all that is needed for the verdict
+	acrossReleases   bool // also tested with the last release's tools, and with its daemon
 }
 
 func situations() []situation {

@@ -130,13 +130,15 @@ func currentProgram(t *testing.T) string {
 	return path
 }
 
-// releasedProgram returns the last release whose status has no typed causes.
+// releasedProgram returns the program of the last release.
 func releasedProgram(t *testing.T) string {
 	t.Helper()
 	if given := os.Getenv("KUBERELAY_E2E_JOIN_RELEASE"); given != "" {
 		return given
 	}
-	return filepath.Join(buildRelease(t, "v0.12.0"), "kuberelay")
+	last, err := lab.LastRelease()
+	must(t, err)
+	return filepath.Join(buildRelease(t, last), "kuberelay")
 }
 
 // buildRelease returns a directory with a release's source, and its program "kuberelay".

@@ -55,13 +55,13 @@ func TestAServiceFromTheManual(t *testing.T) {
 		l.awaitHosts(hosts)
 	})
 
-	hosts[2].downgrade(first)
+	hosts[2].downgrade()
 	awaitService(hosts)
 	l.awaitHosts(hosts)
 	if out := first.run("kuberelay revoke bob"); !strings.Contains(out, "host "+hosts[2].dnsName()+": ") {
-		t.Errorf("the host of %s does not confirm a revocation:\n%s", previousRelease, out)
+		t.Errorf("the host of the last release does not confirm a revocation:\n%s", out)
 	}
-	l.underLoad("only the host of "+previousRelease+" is left", func() {
+	l.underLoad("only the host of the last release is left", func() {
 		l.lose(hosts[0])
 		l.lose(hosts[1])
 	})
@@ -157,38 +157,19 @@ func awaitService(hosts []*host) {
 	}
 }
 
-// previousRelease is the last release that has no kuberelay join.
-const previousRelease = "v0.2.0"
-
-// installRelease stops the service, and replaces its program with that of a release, which is built from git's history.
-func (h *host) installRelease(version string) {
+// downgrade restarts the service with the program of the last release. That is built from git's history,
+// unless KUBERELAY_SYSTEMD_RELEASE names it.
+func (h *host) downgrade() {
 	t := h.t
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "kuberelay")
-	must(t, lab.BuildRelease(t.Context(), version, program))
-	h.installProgram(program)
-}
-
-func (h *host) installProgram(program string) {
-	h.t.Helper()
+	program := os.Getenv("KUBERELAY_SYSTEMD_RELEASE")
+	if program == "" {
+		last, err := lab.LastRelease()
+		must(t, err)
+		program = filepath.Join(t.TempDir(), "kuberelay")
+		must(t, lab.BuildRelease(t.Context(), last, program))
+	}
 	h.run("systemctl stop kuberelay")
-	must(h.t, command("install", program, filepath.Join(h.files, "usr/bin/kuberelay")))
-}
-
-// downgrade has the host run previousRelease, with the configuration in that release's form.
-// KUBERELAY_SYSTEMD_RELEASE may name the program.
-func (h *host) downgrade(peer *host) {
-	t := h.t
-	t.Helper()
-	if program := os.Getenv("KUBERELAY_SYSTEMD_RELEASE"); program != "" {
-		h.installProgram(program)
-	} else {
-		h.installRelease(previousRelease)
-	}
-	h.run(fmt.Sprintf(`sed -i -e '/^installation:/d; /^hostFile:/d; /^defaultLimits:/d; s/metricsAddress: [^,]*, //; s/{host}/%[1]s/; s/{address}/%[2]s/' -e 's/^gossip:$/&\n  nodeName: %[1]s\n  peers: [%[3]s]/' %[4]s`,
-		h.dnsName(), h.address, peer.address, configFile))
-	if _, err := h.try("kuberelay help hosts"); err == nil {
-		t.Fatalf("the host does not run %s", previousRelease)
-	}
+	must(t, command("install", program, filepath.Join(h.files, "usr/bin/kuberelay")))
 	h.run("systemctl start kuberelay")
 }

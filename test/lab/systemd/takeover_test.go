@@ -42,7 +42,6 @@ func TestTakeover(t *testing.T) {
 	})
 	restored := newMachine(t, 1)
 	o.laptop.underLoad("restore", func() { o.restore(first, restored) })
-	o.mixReleases()
 
 	out, err := o.hosts[0].try("timeout 60 kuberelay hosts update --ssh='ssh -o RequestTTY=force'")
 	if err == nil || !strings.Contains(out, "add -T to --ssh") || strings.Contains(out, "Sending") {
@@ -125,29 +124,4 @@ func (o *takeover) restore(lost, restored *host) {
 	o.hosts = append(o.hosts, restored)
 	o.wantSameAccess()
 	restored.awaitOutput("kuberelay status --strict && echo all is well", "all is well")
-}
-
-// mixReleases has a host of v0.14.0 receive an update, and then send one.
-func (o *takeover) mixReleases() {
-	current, earlier := o.hosts[0], o.hosts[1]
-	earlier.installRelease("v0.14.0")
-	earlier.run("systemctl start kuberelay")
-	if help := earlier.run("kuberelay hosts update --help"); strings.Contains(help, "--force") {
-		o.t.Fatal("the host does not run v0.14.0")
-	}
-	moveKey := func() {
-		from, to := o.hosts[0], o.hosts[1]
-		from.run("scp -p /etc/kuberelay/authority.key " + to.dnsName() + ":/etc/kuberelay/ && rm /etc/kuberelay/authority.key")
-		o.hosts[0], o.hosts[1] = to, from
-	}
-	o.addUser("erin", "token")
-	moveKey()
-	for _, h := range o.hosts[2:] { // that release has not taken the list of hosts
-		earlier.run("kuberelay hosts add --replace " + h.dnsName() + " > /dev/null")
-	}
-	o.addUser("frank", "token")
-	moveKey()
-	current.run("test ! -e /etc/kuberelay/updates.json")
-	o.addUser("grace", "token")
-	o.wantSameAccess()
 }

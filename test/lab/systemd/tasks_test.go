@@ -6,16 +6,12 @@ import (
 	"testing"
 )
 
-// A team's everyday tasks, with the manual's commands, over OpenSSH. The third host runs the last release that has no
-// hosts update. Bob reads and watches throughout. Each step continues from the previous one.
+// A team's everyday tasks, with the manual's commands, over OpenSSH. The third host runs the last release.
+// Bob reads and watches throughout. Each step continues from the previous one.
 func TestEverydayTasks(t *testing.T) {
 	machines := setUpService(t)
 	hosts, first := machines[:3], machines[0]
-	hosts[2].installRelease("v0.13.0")
-	if _, err := hosts[2].try("kuberelay hosts update"); err == nil {
-		t.Fatal("the third host does not run v0.13.0")
-	}
-	hosts[2].run("systemctl start kuberelay")
+	hosts[2].downgrade()
 	awaitService(hosts)
 	first.run("kuberelay kubeconfig --client=bob > bob.kubeconfig")
 	first.copyTo(machines[3], "bob.kubeconfig", "alice:")

@@ -8,10 +8,26 @@ MAKEFLAGS += --no-print-directory
 VERSION ?= $(shell hack/version.sh)
 PREFIX  ?= /usr/local
 ARGS    ?=
-# How long each fuzz target runs under make fuzz.
-FUZZTIME ?= 10s
 
 export GOFLAGS := -buildvcs=false $(GOFLAGS)
+
+# make would ignore a mistyped variable, and then run more than was meant. The targets that build
+# accept any variable, since packagers pass their own.
+variables.test    := ARGS
+variables.bench   := ARGS
+variables.suite   := NAME TIER ARGS SEED SEEDS FIRST_SEED FUZZTIME MUTANTS
+variables.nightly := PARTS TIER FIRST_SEED
+known   := $(strip $(foreach goal,$(MAKECMDGOALS),$(variables.$(goal))))
+given   := $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(name)))
+unknown := $(if $(known),$(filter-out $(known) GO% KUBERELAY_%,$(given)))
+ifneq ($(unknown),)
+$(error make $(MAKECMDGOALS) has no variable $(unknown): it has $(known))
+endif
+ifneq ($(and $(filter nightly,$(MAKECMDGOALS)),$(filter-out nightly,$(MAKECMDGOALS))),)
+$(error make nightly takes no other target: name its checks as in PARTS="chaos mesh")
+endif
+# A make that a recipe starts has other targets, and so gets these variables only in its environment.
+MAKEOVERRIDES :=
 
 # A ##@ line is a heading, and a target's ## comment is its help line.
 .PHONY: help
@@ -59,68 +75,15 @@ install: build ## Install both programs into PREFIX/bin (/usr/local).
 	@ln -sf kuberelay "$(DESTDIR)$(PREFIX)/bin/kubectl-relay"
 	@echo "installed $(DESTDIR)$(PREFIX)/bin/kuberelay and kubectl-relay"
 
-##@ More tests, which docs/testing.md describes
-
-.PHONY: race
-race: ## Run make test and the slow tests with the race detector.
-	@KUBERELAY_LONG=0 hack/suite.sh race $(ARGS)
-
-.PHONY: e2e
-e2e: ## Run the end-to-end tests on real API servers.
-	@hack/e2e.sh $(ARGS)
-
-.PHONY: clients
-clients: ## Run Helm, k9s, OpenTofu and others while API servers die.
-	@hack/clients.sh $(ARGS)
+##@ More checks, which docs/testing.md describes
 
 .PHONY: suite
-suite: ## List the long forms and other suites, or run one: NAME=mesh.
-	@hack/suite.sh $(NAME) $(ARGS)
+suite: ## List all checks, or run one: NAME=race.
+	@hack/suite.sh "$(NAME)" $(ARGS)
 
 .PHONY: nightly
-nightly: ## Run all that CI leaves out, for hours; or PARTS="chaos mesh".
+nightly: ## Run the nightly checks, for hours; or PARTS="chaos mesh".
 	@.ci/nightly $(PARTS)
-
-.PHONY: sim
-sim: ## Run daemons through simulated failures: SEEDS=300, or SEED=17.
-	@echo "running simulated worlds, a few a second (the first time, it compiles for minutes)"
-	@GOGC=400 go test -vet=off -tags=slow -count=1 -timeout=2h -v ./test/sim -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell getconf _NPROCESSORS_ONLN)) $(ARGS)
-
-.PHONY: oracle
-oracle: ## Compare kuberelay with client-go on simulated bad networks.
-	@GOGC=400 go test -vet=off -tags=slow -count=1 -timeout=2h ./test/sim -run='^TestOracle' -v -args $(if $(SEED),-seed=$(SEED) -plans=1 -history,-plans=$(or $(SEEDS),100)) $(ARGS) | grep -v -e '^=== ' -e '--- PASS: .*/'
-
-.PHONY: storm
-storm: ## Check responses amid hostile clients and faulty API servers.
-	@go run ./test/storm $(ARGS)
-
-.PHONY: fuzz
-fuzz: ## Run each fuzz target for FUZZTIME (10s).
-	@hack/fuzz.sh "$(FUZZTIME)" $(ARGS)
-
-.PHONY: chaos
-chaos: ## Run the long end-to-end tests in which API servers fail.
-	@hack/suite.sh chaos $(ARGS)
-
-.PHONY: hosts
-hosts: ## Run the long end-to-end tests in which kuberelay hosts fail.
-	@hack/suite.sh hosts $(ARGS)
-
-.PHONY: parity
-parity: ## Compare failures with those of kubectl proxy and HAProxy.
-	@hack/parity.sh $(ARGS)
-
-.PHONY: matrix
-matrix: ## Run end-to-end tests on other Kubernetes versions.
-	@hack/matrix.sh $(ARGS)
-
-.PHONY: node
-node: ## Test logs, exec and the manifests on a real kubelet.
-	@hack/node.sh $(ARGS)
-
-.PHONY: windows
-windows: ## Test the Windows build under Wine.
-	@hack/windows.sh $(ARGS)
 
 ##@ Now and then
 
@@ -139,23 +102,6 @@ package: ## Make the .deb and the .rpm in dist/, for ARCH or this machine.
 .PHONY: release
 release: ## Make all files of a release, of a tag (TRIAL=1: of any tree).
 	@TRIAL="$(TRIAL)" PLATFORMS="$(PLATFORMS)" hack/release.sh
-
-.PHONY: apidiff
-apidiff: ## Check that the Go API has the names in hack/apidiff/releases.
-	@cd hack/apidiff && go test . && go run . ../.. releases/*.txt
-
-.PHONY: vulncheck
-vulncheck: ## Look for known vulnerabilities with govulncheck.
-	@go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/kuberelay
-
-.PHONY: soak
-soak: ## Look for leaks under 30 minutes of load.
-	@go run ./test/bench -soak -duration=30m $(ARGS)
-
-.PHONY: pgo
-pgo: ## Regenerate the profile that optimizes release builds.
-	@go run ./test/bench -profile=cmd/kuberelay/release.pgo -duration=7s $(ARGS)
-	@echo "wrote cmd/kuberelay/release.pgo: the next build compiles everything again"
 
 .PHONY: clean
 clean: ## Delete bin/ and dist/.

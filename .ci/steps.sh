@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# Sourced by .ci/run and .ci/nightly, which run their suites as steps and end with a summary.
+# Sourced by .ci/run and .ci/nightly, which set tier, run their checks as steps, and end with a summary.
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 touch "$work/counts" "$work/skips"
-unset KUBEBUILDER_ASSETS # The lab runs the newest version; make matrix has the others.
+unset KUBEBUILDER_ASSETS # The lab runs the newest version; the check matrix has the others.
 
 # step NAME COMMAND... runs a command, and records its time, its counts of tests, and the names
 # of what it skipped. A command that prints no counts is one test.
@@ -27,15 +27,14 @@ step() {
 }
 
 # summary prints each step's result and then the count of all tests. It fails if a step has
-# failed, or has skipped something that .ci/expected-skips does not name. Only .ci/run advises to
-# shorten that list: a nightly part runs more than the step of the same name.
+# failed, or has skipped something that .ci/expected-skips does not name for this tier.
 summary() {
 	echo "=== summary after $SECONDS s"
-	awk -v tier="${0##*/}" '
-		FILENAME == ARGV[1] { if (/^[^#]/) expected[$0] = 1; next }
+	awk -v tier="${tier:?}" '
+		FILENAME == ARGV[1] { if (sub("^" tier " ", "")) expected[$0] = 1; next }
 		FILENAME == ARGV[2] {
 			if ($0 in expected) { skipped++; delete expected[$0] }
-			else { unexpected[$1]++; lines = lines $0 "\n" }
+			else { unexpected[$1]++; lines = lines tier " " $0 "\n" }
 			next
 		}
 		{
@@ -47,7 +46,7 @@ summary() {
 		END {
 			for (line in expected) {
 				split(line, words)
-				if (tier == "run" && ok[words[1]]) print "no longer skipped, so remove it from .ci/expected-skips: " line
+				if (ok[words[1]]) print "no longer skipped, so remove it from .ci/expected-skips: " tier " " line
 			}
 			if (lines) printf "These were skipped. Provide what they need, or add these lines to .ci/expected-skips:\n%s", lines
 			printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped

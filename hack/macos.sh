@@ -15,8 +15,8 @@ chmod 1777 "$dir"
 (umask 022 && mkdir -p "$dir/overlay" "$dir/private/var/folders/xx/xxxxxxxxxxxxxxxxxx/T")
 ln -s private/var "$dir/var"
 
-go -C hack/macos test .
-go -C hack/macos run . "$PWD" "$dir/overlay"
+go -C hack test ./macos
+go -C hack run ./macos "$PWD" "$dir/overlay"
 
 export KUBERELAY_MACOS_TMP=$dir TMPDIR=$dir/var/folders/xx/xxxxxxxxxxxxxxxxxx/T/
 # In GOFLAGS, the overlay also applies to the programs that tests build.

@@ -49,7 +49,7 @@ test_main() { GOGC=${GOGC:-400} gotest -p=$(($(getconf _NPROCESSORS_ONLN) + 3)) 
 # Such packages run whole, for their coverage. Of the slow ones, only those files run.
 test_as_root() {
 	local needs_root='Gete?uid\(\) [!=]= 0|os\.(Chown|Lchown)\(|\.Mount\(' package files whole=() slow=() tests='' rc=0
-	[ "$(id -u)" = 0 ] || missing "these tests need root"
+	need_root "these tests change owners and mount file systems"
 	for package in $(go list ./... | sed "s|^$(go list -m)|.|"); do
 		files=$(grep -slE "$needs_root" "$package"/*_test.go) || continue
 		if [[ " ${longest[*]} " = *" $package "* ]]; then
@@ -84,7 +84,7 @@ race_packages() {
 # main_packages prints the packages of the main module. Without the slow tests, it leaves out those that
 # have no other test, which go test would only compile.
 main_packages() {
-	if [[ ${flags[*]:-} = '-tags=slow -race'* ]]; then # as make race gives them
+	if [[ ${flags[*]:-} = '-tags=slow -race'* ]]; then # as the check race gives them
 		race_packages
 		return
 	fi

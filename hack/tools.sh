@@ -1,5 +1,38 @@
 # shellcheck shell=bash
-# Sourced by the scripts that need more than Go.
+# Functions for the commands in .ci/checks, and for the scripts that read that table or need more than Go.
+
+# checks_of TIER prints the names of a tier's checks, or of all checks if TIER is empty.
+checks_of() { awk -v tier="$1" '/^[a-z0-9-]+ / && (tier == "" || index("," $2 ",", "," tier ",")) { print $1 }' .ci/checks; }
+
+# need_checks TIER NAME... fails the script unless each name is that of a check in the tier.
+need_checks() {
+	local tier=$1 known name
+	shift
+	known=$(checks_of "$tier")
+	[ -n "$known" ] || missing "there is no tier \"$tier\": see .ci/checks"
+	for name in "$@"; do
+		grep -qFx -- "$name" <<<"$known" ||
+			missing "there is no check \"$name\"${tier:+ in the tier $tier}: give one of $(sort <<<"$known" | xargs)"
+	done
+}
+
+# last_release prints the commit of the newest release.
+last_release() { awk '/^v/ { print $2; exit }' hack/releases.txt; }
+
+# long_e2e runs the long forms of the end-to-end tests that its arguments select.
+long_e2e() {
+	provide ip:iproute2 || echo "the tests that cut links are skipped"
+	KUBERELAY_E2E_LONG=1 go -C test/e2e test -count=1 -timeout=40m -v "$@"
+}
+
+# count_if_json ARGUMENT... copies the output of a go test with those arguments, or summarizes it if that is JSON.
+count_if_json() {
+	if [[ " $* " = *" -json "* ]]; then
+		go run ./internal/tools/testcount
+	else
+		cat
+	fi
+}
 
 # apt_install PACKAGE... installs Debian's packages, and lists them with their dependencies. It fails
 # instead of removing a package that conflicts with them. Steps of .ci/run may call it at the same
@@ -34,6 +67,45 @@ provide() {
 # provide_for_unit_tests installs the programs without which tests in test/recordings are skipped, and those of
 # the recipe in docs/audit.md fail.
 provide_for_unit_tests() { provide zsh busybox:busybox-static rsync jq; }
+
+# provide_for_e2e installs what the end-to-end tests need to put hosts into network namespaces, to run the Python
+# client, and to record and replay vim.
+provide_for_e2e() {
+	provide ip:iproute2 python/kubernetes:python3-kubernetes python/websocket:python3-websocket \
+		age asciinema vim python/pyte:python3-pyte || echo "the tests that need them are skipped"
+}
+
+# provide_for_node installs a container runtime, or fails the script if this machine cannot be a node.
+provide_for_node() {
+	need_root "the tests start a real node"
+	if ! unshare --net --mount --pid --fork true 2>/dev/null || ! grep -qw cgroup2 /proc/mounts; then
+		missing "a real node needs namespaces, and cgroups of version 2"
+	fi
+	command -v micromamba >/dev/null || missing "a real node needs micromamba, which installs the kubelet from conda-forge"
+	# Docker's packages have containerd and runc too, and conflict with Debian's.
+	provide containerd runc /usr/lib/cni/bridge:containernetworking-plugins ip:iproute2 iptables \
+		busybox:busybox-static zsh curl openssl
+}
+
+# provide_for_systemd installs what boots hosts with systemd, or fails the script.
+provide_for_systemd() {
+	need_root "the tests boot hosts with systemd"
+	provide debootstrap systemd-nspawn:systemd-container ip:iproute2
+	provide_prometheus
+	unshare --mount --net --pid --fork mount -t tmpfs tmpfs /mnt 2>/dev/null ||
+		missing "hosts with systemd cannot be tested here: root may not make namespaces and mounts"
+}
+
+# provide_actionlint puts actionlint into PATH. If it is missing, it is installed below bin.
+provide_actionlint() {
+	local tools=$PWD/bin/actionlint
+	PATH=$PATH:$tools/bin
+	if ! command -v actionlint >/dev/null; then
+		command -v micromamba >/dev/null || missing "the workflows cannot be checked: install actionlint, or micromamba, which fetches it"
+		echo "installing actionlint into bin/actionlint with micromamba"
+		micromamba create --yes --quiet --prefix "$tools" --override-channels --channel=conda-forge actionlint=1.7.12
+	fi
+}
 
 # provide_prometheus puts prometheus and promtool into PATH. Debian's package starts a service when it is
 # installed, so its programs are only unpacked, below bin.
@@ -81,6 +153,14 @@ have_chromium() {
 		have chromium chromium fonts-dejavu-core
 	fi
 }
+
+# need_chromium fails the script without a Chromium.
+need_chromium() {
+	have_chromium || missing "the check page needs ${CHROMIUM:-chromium}: install Chromium, or set CHROMIUM to its path"
+}
+
+# need_root REASON fails the script unless root runs it.
+need_root() { [ "$(id -u)" = 0 ] || missing "this needs root: $1"; }
 
 # need_node fails the script without npm and a recent Node.js. Debian's is too old, so it is not installed.
 need_node() {

@@ -1,4 +1,4 @@
-# Everything that has to hold before a merge: the steps of .ci/run, in parallel jobs.
+# Everything that has to hold before a merge: the tier ci of .ci/checks, in parallel jobs.
 name: CI
 
 on:
@@ -24,7 +24,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-        - {job: static, steps: lint apidiff workflows units rules packages}
+        - {job: static, steps: lint api deadcode version workflows units rules packages}
         - {job: unit, steps: test root sim oracle}
         - {job: race, steps: race storm}
         - {job: e2e, steps: e2e e2e-faults releases prometheus}

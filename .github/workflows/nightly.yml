@@ -1,4 +1,4 @@
-# All that CI leaves out: each part of make nightly on a machine of its own.
+# All that CI leaves out: the tiers nightly and explore of .ci/checks, each check on a machine of its own.
 name: Nightly
 
 on:
@@ -24,19 +24,20 @@ jobs:
         persist-credentials: false
     - id: list
       shell: bash
-      run: echo "parts=$(.ci/nightly --list | jq --raw-input . | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
+      run: echo "parts=$(.ci/nightly --list | jq --raw-input 'split(" ") | {tier: .[0], part: .[1]}' | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
 
   part:
     needs: list
-    name: ${{ matrix.part }}
+    name: ${{ matrix.tier }} ${{ matrix.part }}
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     env:
+      TIER: ${{ matrix.tier }}
       PART: ${{ matrix.part }}
     strategy:
       fail-fast: false
       matrix:
-        part: ${{ fromJSON(needs.list.outputs.parts) }}
+        include: ${{ fromJSON(needs.list.outputs.parts) }}
     steps:
     - uses: actions/checkout@v7
       with:
@@ -48,7 +49,7 @@ jobs:
         go-version: '1.27'
         check-latest: true
         cache: false
-    - uses: actions/setup-node@v7 # for make clients
+    - uses: actions/setup-node@v7 # for the check clients
       with:
         node-version: '26'
         check-latest: true
@@ -65,14 +66,14 @@ jobs:
         restore-keys: e2e-${{ runner.arch }}-go${{ steps.go.outputs.go-version }}-
     # Root, because some tests need namespaces, users and packages.
     - id: part
-      run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"
+      run: sudo env "PATH=$PATH" "HOME=$HOME" "TIER=$TIER" .ci/nightly "$PART"
       timeout-minutes: 60 # 30 for the part, and as much for empty caches
-      continue-on-error: ${{ startsWith(matrix.part, 'explore-') }}
+      continue-on-error: ${{ matrix.tier == 'explore' }}
     - name: Report what an exploratory part has found
       if: steps.part.outcome == 'failure'
       run: echo "::warning title=$PART::This part has found a failure, which need not be a regression. See its log."
     - name: Keep the inputs that the fuzzer has found to fail
-      if: steps.part.outcome == 'failure' && matrix.part == 'explore-fuzz'
+      if: steps.part.outcome == 'failure' && matrix.part == 'fuzz'
       uses: actions/upload-artifact@v7
       with:
         name: fuzz

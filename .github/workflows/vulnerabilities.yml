@@ -21,4 +21,4 @@ jobs:
       with:
         go-version: '1.27'
         check-latest: true
-    - run: make vulncheck
+    - run: make suite NAME=vulncheck

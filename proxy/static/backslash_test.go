@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/static"
 )
 
-// On Windows, a backslash separates names too. make windows runs this test there.
+// On Windows, a backslash separates names too. make suite NAME=windows runs this test there.
 func TestABackslashRevealsNoHiddenFile(t *testing.T) {
 	dir, err := os.MkdirTemp("", "www") // t.TempDir fails to clean up under Wine
 	if err != nil {

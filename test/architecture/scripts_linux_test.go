@@ -56,31 +56,34 @@ func (c checkout) expect(command string, wantOK bool, pattern string) {
 
 // The real scripts run, with a make that only prints what each case says.
 func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
+	const skip = `echo "    --- SKIP: TestA/b (0.00s)"`
 	const skipInPage = `[ "$2" != NAME=page ] || printf '%s\n' '--- SKIP: m/test/page TestA/b' '--- SKIP: TestA/b (0.00s)' '4 passed, 0 failed, 1 skipped'`
 	for _, tt := range []struct {
 		name, command, make, expected string
 		ok                            bool
 		want                          string
 	}{
-		{name: "all steps run, after tools and prepare", command: ".ci/run", ok: true, want: fmt.Sprintf(`\n%d passed, 0 failed, 0 skipped$`, len(stepsOfCI(t))+2)},
-		{name: "the named steps run", command: ".ci/run race lint", make: `[ "$1" = lint ]`, want: `\nFAILED race .*\nok +lint .*\n1 passed, 1 failed, 0 skipped$`},
-		{name: "a step does not exist", command: ".ci/run lint lunt", want: `^error: there is no step "lunt": give some of apidiff `},
-		{name: "without Chromium, no suite starts", command: "CHROMIUM=/nowhere .ci/run", want: `=== tools\nerror: the step page needs /nowhere.*\n0 passed, 1 failed, 0 skipped$`},
-		{name: "without the race detector, no suite starts", command: "CC=/nowhere .ci/run", want: `=== tools\nerror: the steps race, .* need the race detector.*\n0 passed, 1 failed, 0 skipped$`},
-		{name: "a suite fails", command: ".ci/run", make: `[ "$1" != clients ]`, want: `\nFAILED clients .* 1 failed, 0 skipped$`},
+		{name: "all steps run, after tools and prepare", command: ".ci/run", ok: true, want: fmt.Sprintf(`\n%d passed, 0 failed, 0 skipped$`, len(checksOf(t, "ci"))+2)},
+		{name: "the named steps run", command: ".ci/run race lint", make: `[ "$2" = NAME=lint ]`, want: `\nFAILED race .*\nok +lint .*\n1 passed, 1 failed, 0 skipped$`},
+		{name: "a step does not exist", command: ".ci/run lint lunt", want: `^error: there is no check "lunt" in the tier ci: give one of api `},
+		{name: "without Chromium, no suite starts", command: "CHROMIUM=/nowhere .ci/run", want: `=== tools\nerror: the check page needs /nowhere.*\n0 passed, 1 failed, 0 skipped$`},
+		{name: "without the race detector, no suite starts", command: "CC=/nowhere .ci/run", want: `=== tools\nerror: the checks race, .* need the race detector.*\n0 passed, 1 failed, 0 skipped$`},
+		{name: "a suite fails", command: ".ci/run", make: `[ "$2" != NAME=clients ]`, want: `\nFAILED clients .* 1 failed, 0 skipped$`},
 		{name: "a suite fails beside the others", command: ".ci/run", make: `[ "$2" != NAME=packages ]`, want: `\nFAILED packages .*\nok +rules .* 1 failed, 0 skipped$`},
-		{name: "a test is skipped", command: ".ci/run", make: skipInPage, want: `\nFAILED page .*expected-skips:\npage TestA/b\n\d+ passed, 1 failed, 0 skipped$`},
-		{name: "a skip is expected", command: ".ci/run", make: skipInPage, expected: "page TestA/b", ok: true, want: ` 0 failed, 1 skipped$`},
-		{name: "a skip is expected of another suite", command: ".ci/run", make: skipInPage, expected: "test TestA/b", want: `\nFAILED page .*no longer skipped.*test TestA/b`},
-		{name: "a check is skipped", command: ".ci/run", make: `[ "$1" != test ] || echo "skipped: the race detector"`, want: `\nFAILED test .*\ntest the race detector\n`},
-		{name: "the named parts run", command: "FIRST_SEED=70 .ci/nightly mesh explore-sim", make: `echo "$@"`, ok: true, want: `\nsuite NAME=mesh\n=== mesh: ok after \d+ s\n.*-seed=70\n.*\n2 passed, 0 failed, 0 skipped$`},
-		{name: "no part that gates has new seeds", command: "FIRST_SEED=7777 .ci/nightly", make: `case $* in *7777* | fuzz) exit 1; esac`, ok: true, want: `\nok +sim `},
-		{name: "a part skips a test", command: ".ci/nightly mesh", make: `echo "    --- SKIP: TestA/b (0.00s)"`, want: `\nFAILED mesh .*\nmesh TestA/b\n`},
-		{name: "a part runs what its step skips", command: ".ci/nightly stacked", expected: "stacked TestA", ok: true, want: `\nok +stacked .*\n1 passed, 0 failed, 0 skipped$`},
-		{name: "a part does not exist", command: ".ci/nightly mesh mush", want: `^error: there is no part "mush"`},
+		{name: "a test is skipped", command: ".ci/run", make: skipInPage, want: `\nFAILED page .*expected-skips:\nci page TestA/b\n\d+ passed, 1 failed, 0 skipped$`},
+		{name: "a skip is expected", command: ".ci/run", make: skipInPage, expected: "ci page TestA/b", ok: true, want: ` 0 failed, 1 skipped$`},
+		{name: "a skip is expected of another suite", command: ".ci/run", make: skipInPage, expected: "ci test TestA/b", want: `\nFAILED page .*no longer skipped.*test TestA/b`},
+		{name: "a check is skipped", command: ".ci/run", make: `[ "$2" != NAME=test ] || echo "skipped: the race detector"`, want: `\nFAILED test .*\nci test the race detector\n`},
+		{name: "the named nightly checks run", command: ".ci/nightly mesh sim", make: `echo "$@"`, ok: true, want: `\nsuite NAME=sim TIER=nightly\n.*\n2 passed, 0 failed, 0 skipped$`},
+		{name: "no exploratory check gates", command: ".ci/nightly", make: `case $* in *explore* | *fuzz*) exit 1; esac`, ok: true, want: `\nok +sim `},
+		{name: "the exploratory checks run", command: "TIER=explore .ci/nightly", make: `[ "$3" = TIER=explore ]`, ok: true, want: `\nok +fuzz `},
+		{name: "a nightly check skips a test", command: ".ci/nightly mesh", make: skip, want: `\nFAILED mesh .*\nnightly mesh TestA/b\n`},
+		{name: "a skip is expected of another tier", command: ".ci/nightly clients", make: skip, expected: "ci clients TestA/b", want: `\nFAILED clients `},
+		{name: "a nightly check does not exist", command: ".ci/nightly mesh mush", want: `^error: there is no check "mush"`},
+		{name: "a check is of another tier", command: ".ci/nightly lint", want: `^error: there is no check "lint" in the tier nightly`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := newCheckout(t, ".ci/run", ".ci/nightly", ".ci/nightly-parts", ".ci/steps.sh", "hack/tools.sh")
+			c := newCheckout(t, ".ci/run", ".ci/nightly", checksFile, ".ci/steps.sh", "hack/tools.sh")
 			c.write(".ci/expected-skips", tt.expected+"\n")
 			c.write("bin/make", "#!/bin/sh\n"+tt.make+"\n")
 			c.write("bin/go", `#!/bin/sh`+"\n"+`[ "$1" != env ] || echo "${CC:-sh}"`+"\n")
@@ -163,15 +166,68 @@ esac
 }
 
 func TestHelpNamesEveryTarget(t *testing.T) {
-	c := newCheckout(t, "Makefile", suites, "hack/tools.sh")
+	c := newCheckout(t, "Makefile", checksFile, "hack/suite.sh", "hack/tools.sh")
 	help, _ := c.run("make help")
 	for _, target := range makeRule.FindAllStringSubmatch(readPage(t, "Makefile"), -1) {
 		if name := target[1]; name != "help" && !regexp.MustCompile(`make `+name+`\b`).MatchString(help) {
 			t.Errorf("make help lacks %s", name)
 		}
 	}
-	c.expect("make suite", true, `\n  mesh +Hosts that gossip`)
-	c.expect("make suite NAME=mush", false, `^error: there is no suite "mush".*\n  mesh `)
+	c.expect("make suite", true, `\n  mesh +nightly +Hosts that gossip`)
+}
+
+func TestAMistakeStartsNoCheck(t *testing.T) {
+	c := newCheckout(t, "Makefile", checksFile, ".ci/nightly", "hack/suite.sh", "hack/tools.sh")
+	c.expect("make suite NAME=mush", false, `^error: there is no check "mush": .* mesh `)
+	c.expect("make suite NAME=mesh TIER=ci", false, `^error: there is no check "mesh" in the tier ci`)
+	c.expect("make suite NAME=mesh TIER=daily", false, `^error: there is no tier "daily"`)
+	c.expect("make suite NAME=sim SEDS=1", false, `make suite has no variable SEDS`)
+	c.expect("make nightly PART=chaos", false, `make nightly has no variable PART: it has PARTS`)
+	c.expect("make nightly NAME=chaos", false, `make nightly has no variable NAME`)
+	c.expect("make nightly chaos", false, `make nightly takes no other target`)
+}
+
+func TestATierSetsTheVariablesOfACheck(t *testing.T) {
+	c := newCheckout(t, "Makefile", "hack/suite.sh", "hack/tools.sh")
+	c.write(checksFile, `shared='a|*'
+first  ci,explore  The first.
+	ci: SEEDS=5 ARGS="-short -run=$shared"
+	explore: ARGS=-seed=$FIRST_SEED
+	echo "${SEEDS:-1}" "$@"
+second  manual  It calls make.
+	make suite NAME=first
+broken  manual  Its first line fails.
+	false | cat
+	echo reached
+`)
+	c.expect("make suite NAME=first SEEDS=3 ARGS=-v", true, `\n3 -v$`)
+	c.expect("make suite NAME=first TIER=ci ARGS=-v", true, `\n5 -short -run=a\|\* -v$`)
+	c.expect("make suite NAME=first TIER=explore FIRST_SEED=70", true, `\n1 -seed=70$`)
+	c.expect("make suite NAME=second TIER=manual ARGS=-v", true, `\n1$`)
+	c.expect("make suite NAME=broken", false, `^running [^\n]*\nmake: `)
+}
+
+// A nightly check with a syntax error would otherwise fail only after the merge.
+func TestTheCommandsOfTheChecksParse(t *testing.T) {
+	c := newCheckout(t)
+	for _, check := range readChecks(t) {
+		c.write(check.name, check.lines)
+		c.expect("bash -n ./"+check.name, true, `^$`)
+	}
+}
+
+func TestOnlyWhatNoSystemReachesIsDead(t *testing.T) {
+	c := newCheckout(t, "hack/deadcode.sh")
+	c.write("bin/go", `#!/bin/sh
+case $1 in
+-C) cp findings "$6" ;;
+list) printf '%s\n' "$PWD/all.go" "$PWD/$GOOS.go" ;;
+esac
+`)
+	c.write("findings", "#!/bin/sh\ncase $GOOS in $SYSTEMS) echo $FILE:1:6: unreachable func: f; esac\n")
+	c.expect("SYSTEMS=linux FILE=all.go hack/deadcode.sh", true, `^there is no dead code$`)
+	c.expect("SYSTEMS='*' FILE=all.go hack/deadcode.sh", false, `^all.go:1:6: unreachable func: f\nDelete`)
+	c.expect("SYSTEMS=windows FILE=windows.go hack/deadcode.sh", false, `^windows.go:1:6: `)
 }
 
 func TestTheVersionFollowsTheLastRelease(t *testing.T) {

@@ -9,27 +9,12 @@ import (
 	"testing"
 )
 
-// tiers are the files from which all automatic runs begin. .ci/run calls make test.
-var tiers = []string{".ci/run", ".ci/nightly-parts", ".github/workflows/vulnerabilities.yml"}
+const checksFile = ".ci/checks"
 
-// suites has a case for each name of make suite. Here, such a case is a target like "suite mesh".
-const suites = "hack/suite.sh"
+// manual is the tier that nothing runs automatically.
+const manual = "manual"
 
-// inNoTier are the targets that no tier needs to call, with the reason.
-var inNoTier = map[string]string{
-	"help":          "no test",
-	"install":       "test/lab/docs runs it",
-	"try":           "test/try has its test",
-	"lab":           "no test",
-	"dev":           "no test",
-	"clean":         "no test",
-	"fmt":           "no test",
-	"pgo":           "no test",
-	"nightly":       "a tier",
-	"suite picture": "no test",
-	"suite shrink":  "no test",
-	"suite stalls":  "it repeats other tests",
-}
+var tiers = []string{"ci", "nightly", "explore", "security", manual}
 
 var (
 	comment    = regexp.MustCompile(`(?m)(^|\s)#.*$`)
@@ -37,15 +22,75 @@ var (
 	makeRule   = regexp.MustCompile(`(?m)^([a-z0-9-]+):(.*)\n((?:\t.*\n)*)`)
 	makeCall   = regexp.MustCompile(`(?m)\bmake((?: [a-z][a-z0-9-]*)+)`)
 	scriptCall = regexp.MustCompile(`hack/[\w-]+\.sh`)
-	suiteCase  = regexp.MustCompile(`(?m)^([a-z0-9-]+)\).*\n((?:\t.*\n)*)`)
-	suiteCall  = regexp.MustCompile(`(?:make suite NAME=|hack/suite\.sh )([a-z0-9-]+)`)
+	suiteCall  = regexp.MustCompile(`make suite NAME=([a-z0-9-]+)`)
+	checkRow   = regexp.MustCompile(`(?m)^([a-z0-9-]+) +(\S+) *(.*)\n((?:\t.*\n)*)`)
+	tierLine   = regexp.MustCompile(`(?m)^\t([a-z]+): .*\n`)
 	// suiteTag finds a build constraint that is one word, and so may select a suite.
 	suiteTag = regexp.MustCompile(`(?m)^//go:build (\w+)$`)
 )
 
+// check is an entry of checksFile.
+type check struct {
+	name, description string
+	tiers             []string
+	lines             string // the tiers' variables, and the command
+}
+
+func readChecks(t *testing.T) (all []check) {
+	t.Helper()
+	for _, row := range checkRow.FindAllStringSubmatch(readPage(t, checksFile), -1) {
+		all = append(all, check{name: row[1], tiers: strings.Split(row[2], ","), description: row[3], lines: row[4]})
+	}
+	if len(all) == 0 {
+		t.Fatalf("no check was found in %s", checksFile)
+	}
+	return all
+}
+
+func checksOf(t *testing.T, tier string) (names []string) {
+	t.Helper()
+	for _, c := range readChecks(t) {
+		if slices.Contains(c.tiers, tier) {
+			names = append(names, c.name)
+		}
+	}
+	return names
+}
+
+func TestEveryCheckHasOneNameATierAndACommand(t *testing.T) {
+	seen := map[string]bool{}
+	for _, c := range readChecks(t) {
+		if seen[c.name] {
+			t.Errorf("%s has %s twice", checksFile, c.name)
+		}
+		seen[c.name] = true
+		if c.description == "" || tierLine.ReplaceAllString(c.lines, "") == "" {
+			t.Errorf("the check %s needs a description, and a command that is indented with a tab", c.name)
+		}
+		for _, tier := range c.tiers {
+			if !slices.Contains(tiers, tier) {
+				t.Errorf("the check %s has the tier %q, want some of %q", c.name, tier, tiers)
+			}
+		}
+		for _, line := range tierLine.FindAllStringSubmatch(c.lines, -1) {
+			if !slices.Contains(c.tiers, line[1]) {
+				t.Errorf("the check %s has variables for %q, which is none of its tiers", c.name, line[1])
+			}
+		}
+	}
+}
+
+func TestExpectedSkipsNameChecks(t *testing.T) {
+	for _, line := range regexp.MustCompile(`(?m)^([^#\s]+) (\S+).*`).FindAllStringSubmatch(readPage(t, ".ci/expected-skips"), -1) {
+		if !slices.Contains(checksOf(t, line[1]), line[2]) {
+			t.Errorf(".ci/expected-skips: %q does not begin with a tier and one of its checks", line[0])
+		}
+	}
+}
+
 // calls is what the tiers run, directly or not.
 type calls struct {
-	recipes  map[string]string // of all targets
+	recipes  map[string]string // of all targets; a check is a target like "suite mesh"
 	reached  map[string]bool   // targets and scripts
 	commands []string          // the lines of those
 }
@@ -57,8 +102,8 @@ func readTargets(t *testing.T) *calls {
 	for _, rule := range makeRule.FindAllStringSubmatch(makefile, -1) {
 		c.recipes[rule[1]] = "make" + rule[2] + "\n" + rule[3] // Prerequisites count as calls.
 	}
-	for _, rule := range suiteCase.FindAllStringSubmatch(readPage(t, suites), -1) {
-		c.recipes["suite "+rule[1]] = rule[2]
+	for _, check := range readChecks(t) {
+		c.recipes["suite "+check.name] = check.lines
 	}
 	return c
 }
@@ -66,9 +111,10 @@ func readTargets(t *testing.T) *calls {
 func callsOfTiers(t *testing.T) *calls {
 	t.Helper()
 	c := readTargets(t)
-	c.reached[suites] = true // Only the cases that are called count.
-	for _, file := range tiers {
-		c.follow(t, file, readPage(t, file))
+	for _, check := range readChecks(t) {
+		if !slices.Contains(check.tiers, manual) {
+			c.follow(t, "suite "+check.name, check.lines)
+		}
 	}
 	return c
 }
@@ -111,10 +157,14 @@ func TestTheTargetsThatPagesNameExist(t *testing.T) {
 	recipes, checked := readTargets(t).recipes, 0
 	command := regexp.MustCompile("(?m)(?:^|`)make [^`#\n]+")
 	err := walk(func(file, text string, _ bool) error {
-		if path.Ext(file) != ".md" {
+		commands := suiteCall.FindAllString(text, -1)
+		switch {
+		case file == "CHANGELOG.md" || path.Dir(file) == "test/architecture":
 			return nil
+		case path.Ext(file) == ".md":
+			commands = append(commands, command.FindAllString(text, -1)...)
 		}
-		for _, target := range targetsIn(strings.Join(command.FindAllString(text, -1), "\n")) {
+		for _, target := range targetsIn(strings.Join(commands, "\n")) {
 			if checked++; recipes[target] == "" {
 				t.Errorf("%s names make %s, which does not exist", file, target)
 			}
@@ -134,19 +184,8 @@ func isSeparateSuite(dir string) bool {
 
 // A suite that runs only when somebody remembers it soon stops working.
 func TestNoSuiteIsInNoTier(t *testing.T) {
-	const advice = "call it in .ci/run, or give it a line in .ci/nightly-parts"
+	const advice = "run them in a check of " + checksFile
 	c := callsOfTiers(t)
-	for _, target := range slices.Sorted(maps.Keys(c.recipes)) {
-		if !c.reached[target] && inNoTier[target] == "" {
-			t.Errorf("make %s is in no tier: %s", target, advice)
-		}
-	}
-	for target := range inNoTier {
-		if c.recipes[target] == "" || c.reached[target] {
-			t.Errorf("inNoTier has %s, which is gone or in a tier", target)
-		}
-	}
-
 	modules, tests, tags := map[string]bool{}, []string{}, map[string]string{}
 	err := walk(func(file, text string, _ bool) error {
 		if path.Base(file) == "go.mod" {

@@ -31,25 +31,15 @@ func TestWorkflowsUseTheNewestPatchOfGo(t *testing.T) {
 	}
 }
 
-func stepsOfCI(t *testing.T) (steps []string) {
-	t.Helper()
-	for _, step := range regexp.MustCompile(`(?m)^\t\[(.+?)\]=`).FindAllStringSubmatch(readPage(t, ".ci/run"), -1) {
-		steps = append(steps, step[1])
-	}
-	if len(steps) == 0 {
-		t.Fatal("no step was found in .ci/run")
-	}
-	return steps
-}
-
-func TestTheWorkflowRunsEveryStepOfCI(t *testing.T) {
+func TestTheWorkflowRunsEveryCheckOfCI(t *testing.T) {
 	var got []string
 	for _, job := range regexp.MustCompile(`, steps: (.*)}`).FindAllStringSubmatch(readPage(t, ".github/workflows/ci.yml"), -1) {
 		got = append(got, strings.Fields(job[1])...)
 	}
-	for _, step := range stepsOfCI(t) {
-		if !slices.Contains(got, step) {
-			t.Errorf("no job in .github/workflows/ci.yml runs the step %s", step)
-		}
+	want := checksOf(t, "ci")
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		t.Errorf("the jobs in .github/workflows/ci.yml run\n%v, and the tier ci has\n%v", got, want)
 	}
 }

@@ -33,10 +33,10 @@
 //	go run ./test/bench -before HEAD~1 -only get,list,idle,events -check
 //
 // With -profile FILE, nothing is compared: kuberelay serves requests and watches, and the
-// file gets a CPU profile of it, for go tool pprof or the compiler (make pgo).
+// file gets a CPU profile of it, for go tool pprof or the compiler (make suite NAME=pgo).
 //
 // With -soak, kuberelay serves -rate requests a second, -watches watches, and clients that
-// leave at all moments, for -duration (make soak). Every answer and event must be right,
+// leave at all moments, for -duration (make suite NAME=soak). Every answer and event must be right,
 // memory, descriptors and goroutines must not grow, and the clients must leave none behind.
 //
 // With -scale, kuberelay is compared with itself at ten times the size, which may take at most 15

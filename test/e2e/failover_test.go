@@ -17,7 +17,7 @@ import (
 
 func unmarshal(b []byte, into any) error { return json.Unmarshal(b, into) }
 
-// loadTime returns how long the load goes on after a fault: KUBERELAY_E2E_LOAD, which make chaos sets.
+// loadTime returns how long the load goes on after a fault: KUBERELAY_E2E_LOAD, which make suite NAME=chaos sets.
 func loadTime(t *testing.T) time.Duration {
 	t.Helper()
 	text := os.Getenv("KUBERELAY_E2E_LOAD")

@@ -41,7 +41,7 @@ type layout struct {
 }
 
 // layoutGroups has a group for each control plane, because certificates and EndpointSlices are the
-// same for all clients. A group's layouts are tested at once. make e2e tests only the first group.
+// same for all clients. A group's layouts are tested at once. CI tests only the first group.
 var layoutGroups = []struct {
 	name        string
 	sharedNames bool

@@ -46,7 +46,7 @@ func TestManagerKeepsItsLease(t *testing.T) {
 		manage(t, r, &rest.Config{Host: r.URL, QPS: -1})
 	})
 	if chaosTime(t) == 0 && os.Getenv("KUBERELAY_E2E_CLIENTS") == "" {
-		return // make clients runs the rest
+		return // make suite NAME=clients runs the rest
 	}
 	t.Run("serve", func(t *testing.T) {
 		bob := people(t, "bob")[0]

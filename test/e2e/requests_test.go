@@ -2,7 +2,7 @@ package e2e
 
 import "sync"
 
-// requests are those of a steady load. Under make e2e, only so many are in flight: on a
+// requests are those of a steady load. Under make suite NAME=e2e, only so many are in flight: on a
 // machine that cannot keep the rate, each further one would need a TLS handshake, and
 // these would take what is left of the cores.
 type requests struct {

@@ -73,7 +73,7 @@ func pythonWithKubernetes(t *testing.T) string {
 	return pythonWith(t, "kubernetes.stream", "python3-kubernetes python3-websocket")
 }
 
-// pythonWith finds a Python that has the module: hack/e2e.sh installs Debian's
+// pythonWith finds a Python that has the module: hack/tools.sh installs Debian's
 // packages if it can.
 func pythonWith(t *testing.T, module, packages string) string {
 	t.Helper()

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// longRun is true in the long runs, such as make chaos and make hosts, which have the machine to
-// themselves. make e2e shares it with other tests, so any process may stall for seconds.
+// longRun is true in the long runs, such as the checks chaos and hosts, which have the machine to
+// themselves. make suite NAME=e2e shares it with other tests, so any process may stall for seconds.
 var longRun = os.Getenv("KUBERELAY_E2E_LONG") != "" || os.Getenv("KUBERELAY_E2E_CHAOS") != ""
 
-// sized returns the first value for make e2e, and the second for the long runs.
+// sized returns the first value for make suite NAME=e2e, and the second for the long runs.
 func sized[T any](short, long T) T {
 	if longRun {
 		return long

@@ -44,7 +44,7 @@ func MissingForNode() error {
 	}
 	for _, program := range append([]string{"containerd", "ctr", "runc", "ip", "iptables", "ldd", cniPlugins + "/bridge"}, imagePrograms...) {
 		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%w (on Debian, make node installs it)", err)
+			return fmt.Errorf("%w (on Debian, make suite NAME=node installs it)", err)
 		}
 	}
 	return nil

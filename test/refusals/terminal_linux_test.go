@@ -30,7 +30,7 @@ const programsVariable = "KUBERELAY_REFUSALS_PROGRAMS"
 func givenPrograms(t *testing.T) []string {
 	programs := filepath.SplitList(os.Getenv(programsVariable))
 	if len(programs) == 0 {
-		t.Skip("needs kubectl or Helm in " + programsVariable + "; make clients provides them")
+		t.Skip("needs kubectl or Helm in " + programsVariable + "; make suite NAME=clients provides them")
 	}
 	return programs
 }

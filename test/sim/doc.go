@@ -83,10 +83,10 @@
 //
 // To run many seeds, or one again, or to make one smaller:
 //
-//	make sim SEEDS=10000
-//	make sim SEED=17
+//	make suite NAME=sim SEEDS=10000
+//	make suite NAME=sim SEED=17
 //	make suite NAME=shrink SEED=17
-//	make oracle SEEDS=1000
+//	make suite NAME=oracle SEEDS=1000
 //
 // Every delay comes from draw, which depends on the seed, on the time, and on what the delay
 // is for. The seed does not decide what the Go runtime draws: the order within one instant,

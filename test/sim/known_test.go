@@ -3,7 +3,7 @@
 package sim
 
 // knownFailures are the seeds for which [TestOracle] may fail in a run of many seeds, with the reasons. Each
-// has several faults at once. make oracle SEED=456 still reports the failure.
+// has several faults at once. make suite NAME=oracle SEED=456 still reports the failure.
 var knownFailures = map[uint64]string{
 	456:  "in a burst through a passthrough listener, a write waits 7 s for a new tunnel of a slow egress proxy",
 	489:  "a read is just over 6 s late when the client's address changes while lookups take 5 s",

@@ -113,7 +113,7 @@ func TestOracleOfFailures(t *testing.T) {
 			for range *times {
 				if findings := compareOutage(t, o, logger(t)); len(findings) > 0 {
 					failed.Add(1)
-					t.Fatalf("%d findings in this world:\n%v\n%s\nagain, with kuberelay's log: make oracle SEED=%d", len(findings), o.plan, strings.Join(findings, "\n"), seed)
+					t.Fatalf("%d findings in this world:\n%v\n%s\nagain, with kuberelay's log: make suite NAME=oracle SEED=%d", len(findings), o.plan, strings.Join(findings, "\n"), seed)
 				}
 			}
 		})

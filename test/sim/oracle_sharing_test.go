@@ -177,7 +177,7 @@ func TestOracleOfSharing(t *testing.T) {
 				t.Logf("seed %d has %d findings, and is known to fail: %s", seed, len(c.findings), reason)
 			} else if len(c.findings) > 0 {
 				failed.Add(1)
-				t.Errorf("%d findings in this world:\n%v\n%s\nagain, with kuberelay's log: make oracle SEED=%d",
+				t.Errorf("%d findings in this world:\n%v\n%s\nagain, with kuberelay's log: make suite NAME=oracle SEED=%d",
 					len(c.findings), p, strings.Join(c.findings[:min(3, len(c.findings))], "\n"), seed)
 			}
 		})

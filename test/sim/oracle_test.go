@@ -117,7 +117,7 @@ func TestOracle(t *testing.T) {
 			}
 			if judged.Add(int64(c.judged)); len(c.findings) > 0 {
 				failed.Add(1)
-				t.Errorf("%d findings in this world:\n%v\n%s\nagain, with kuberelay's log: make oracle SEED=%d",
+				t.Errorf("%d findings in this world:\n%v\n%s\nagain, with kuberelay's log: make suite NAME=oracle SEED=%d",
 					len(c.findings), p, strings.Join(c.findings[:min(3, len(c.findings))], "\n"), p.seed)
 			}
 		})

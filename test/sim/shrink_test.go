@@ -30,7 +30,7 @@ func TestShrink(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kinds := kindsOf(t, s, 20) // as often as make sim SEED tries
+	kinds := kindsOf(t, s, 20) // as often as make suite NAME=sim SEED tries
 	if len(kinds) == 0 {
 		t.Fatalf("seed %d finds nothing", s.Seed)
 	}

@@ -44,7 +44,7 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Fail()
 	if *workers > 0 && !*stop {
-		fmt.Fprintf(os.Stderr, "making seed %d smaller, which may take minutes; again with: make sim SEED=%[1]d\n", sum.first)
+		fmt.Fprintf(os.Stderr, "making seed %d smaller, which may take minutes; again with: make suite NAME=sim SEED=%[1]d\n", sum.first)
 		_ = attached(self("^TestShrink$", "-shrink", fmt.Sprintf("-seed=%d", sum.first))).Run() // it says what is wrong
 	}
 }

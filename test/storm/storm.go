@@ -362,7 +362,7 @@ func (s *storm) report(p func(format string, args ...any)) {
 	for _, f := range s.findings {
 		p("FOUND after %.1f s: %s: %s", f.after.Seconds(), f.kind, f.text)
 	}
-	p("  replay: make storm ARGS=\"-seed %d\"   log, configuration: %s", s.seed, s.dir)
+	p("  replay: make suite NAME=storm ARGS=\"-seed %d\"   log, configuration: %s", s.seed, s.dir)
 	for who, acts := range s.acts {
 		for _, a := range acts {
 			p("  %6.2f s  %s: %s", a.after.Seconds(), who, a.text)

@@ -18,7 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
-// TestAShortStormFindsNothing is make storm in short: one seed, most kinds of clients
+// TestAShortStormFindsNothing is make suite NAME=storm in short: one seed, most kinds of clients
 // and ways of API servers.
 func TestAShortStormFindsNothing(t *testing.T) {
 	testenv.NeedLinux(t, "/proc")

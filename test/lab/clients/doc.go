@@ -12,8 +12,8 @@
 // checks by the audit logs that five clients reach only their context's cluster.
 // TestClientsOfATeamBehindOneName puts HAProxy and nginx in front of such hosts.
 //
-//	make clients ARGS=-run=ClientLogin                # the logins
-//	make clients ARGS="-run='UnderRun|MCP|Sandbox'"   # programs under kuberelay run
+//	make suite NAME=clients ARGS=-run=ClientLogin                # the logins
+//	make suite NAME=clients ARGS="-run='UnderRun|MCP|Sandbox'"   # programs under kuberelay run
 //
 // With -short, only the tests run that need nothing but the lab and Debian's
 // packages, which hack/clients.sh installs. programs_test.go says where the

@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	var err error
 	switch {
 	case !*onNode:
-		err = errors.New("these tests start a real node: run make node")
+		err = errors.New("these tests start a real node: run make suite NAME=node")
 	case lab.Isolated():
 		code, err = runTests(m)
 	default:

@@ -13,8 +13,8 @@
 // bursts of 40 reads, and keeps quiet watches and logs open. Both copies get the same requests and
 // the same trouble at the same time. The tests need root:
 //
-//	make parity                  # the worlds of the seeds 1 to 30
-//	make parity ARGS=-seed=17    # one of them again
+//	make suite NAME=parity                  # the worlds of the seeds 1 to 30
+//	make suite NAME=parity ARGS=-seed=17    # one of them again
 //
 // TestLosses has three API servers. It kills and freezes the one in use, counts
 // what a client of kubectl proxy, HAProxy and kuberelay loses, and prints the README's table. It

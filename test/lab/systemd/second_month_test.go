@@ -18,7 +18,7 @@ import (
 const waitLimit = time.Minute
 
 // What an operator does after the setup: as root, with the commands of the manual, and while
-// bob sends the load of make hosts through his proxy. Each step continues from the previous one.
+// bob sends the load of the check hosts through his proxy. Each step continues from the previous one.
 func TestOperatingAService(t *testing.T) {
 	machines := setUpService(t)
 	hosts, first := machines[:3], machines[0]

@@ -22,7 +22,8 @@ lines() { awk -v name="$name" '/^[^\t]/ { found = ($1 == name) } found && sub(/^
 
 if [ "$tier" = explore ]; then
 	# Each day has 10,000 seeds of its own.
-	FIRST_SEED=${FIRST_SEED:-$(($(date +%s) / 86400 * 10000))}
+	day=$(($(date +%s) / 86400))
+	FIRST_SEED=${FIRST_SEED:-$((day * 10000))}
 	echo "new seeds begin at FIRST_SEED=$FIRST_SEED"
 fi
 

@@ -24,7 +24,8 @@ jobs:
         persist-credentials: false
     - id: list
       shell: bash
-      run: echo "parts=$(.ci/nightly --list | jq --raw-input 'split(" ") | {tier: .[0], part: .[1]}' | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
+      run: |
+        echo "parts=$(.ci/nightly --list | jq --raw-input 'split(" ") | {tier: .[0], part: .[1]}' | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
 
   part:
     needs: list

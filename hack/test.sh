@@ -96,13 +96,30 @@ main_packages() {
 	fi
 }
 
+# test_covered tests the main module with coverage. testcount judges each package by its own tests, but the
+# commands are tested mostly by whole command lines in ./cli. So cli and their packages count as one.
+test_covered() {
+	local commands job rc=0
+	commands=$(go list ./cli/... | grep -vE '/(logging|sdnotify|tracing)$')
+	# shellcheck disable=SC2086 # one word for each package
+	test_main -coverpkg="${commands//$'\n'/,}" -coverprofile="$work/cli.cover" $commands >"$work/cli.json" &
+	job=$!
+	# shellcheck disable=SC2046 # one word for each package
+	test_main $(go list -tags=slow $(main_packages) | grep -vFx "$commands") || rc=1
+	wait "$job" || rc=1
+	cat "$work/cli.json"
+	go tool cover -func="$work/cli.cover" |
+		awk 'END { low = $3 + 0 < 90; print (low ? "FAIL" : "ok  "), "the commands: their tests cover", $3, "of their statements, want 90%"; exit low }' || rc=1
+	return "$rc"
+}
+
 test_module() {
 	echo "== $1: go test ${flags[*]:-} (the first time, it compiles for minutes)"
 	# The lab's own tests are about the version that it builds.
 	[ "$1" != test/lab ] || local -x KUBEBUILDER_ASSETS=
 	# shellcheck disable=SC2046 # one word for each pattern
 	case $1 in
-	.) test_main $(main_packages) ;;
+	.) if [[ " ${flags[*]:-} " = *" -cover "* ]]; then test_covered; else test_main $(main_packages); fi ;;
 	root) test_as_root ;;
 	# Never from the cache: these tests build kuberelay, so go test cannot see it change.
 	*) (cd "$1" && gotest -count=1 $(packages_of "$1")) ;;

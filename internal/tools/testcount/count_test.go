@@ -44,10 +44,12 @@ func TestCounter(t *testing.T) {
 {"Action":"pass","Package":"m/internal/testing/fake","Elapsed":0}
 {"Action":"output","Package":"m/rules","Output":"coverage: [no statements]\n"}
 {"Action":"pass","Package":"m/rules","Elapsed":0}
+{"Action":"output","Package":"m/cli","Output":"coverage: 5.0% of statements in m/cli, m/cli/a\n"}
+{"Action":"pass","Package":"m/cli","Elapsed":0}
 `,
 			want: "ok   m/good  1 tests  1s  90.0%\n" +
 				"ok   m/bad  1 tests  1s  89.9%\nFAIL m/bad: its own tests cover 89.9% of its statements, want 90%\n" +
-				"ok   m/internal/testing/fake  0 tests  0s  0.0%\nok   m/rules  0 tests  0s\n2 passed, 1 failed, 0 skipped\n",
+				"ok   m/internal/testing/fake  0 tests  0s  0.0%\nok   m/rules  0 tests  0s\nok   m/cli  0 tests  0s\n2 passed, 1 failed, 0 skipped\n",
 		},
 		{
 			name: "a package fails if it passes without a test, unless a flag has left all out",

@@ -14,13 +14,15 @@ const floor = 90
 
 // exempt are in the import paths of packages that no user runs, and of those that are
 // mostly generated.
-var exempt = []string{"/cmd/", "/internal/testing/", "/test/", "/hack/", "/gossip/wire"}
+var exempt = []string{"/cmd/", "/internal/tools/", "/internal/testing/", "/test/", "/hack/", "/gossip/wire"}
 
 // coveredByRoot matches the packages with code that only root can test. make suite NAME=root
 // holds them to the floor.
 var coveredByRoot = regexp.MustCompile(`/(config|daemonuser|fileperm|kubecred|listen|login|peercred|setup)$`)
 
-var coverageLine = regexp.MustCompile(`coverage: ([0-9.]+)% of statements`)
+// coverageLine does not match the line of a run with -coverpkg, which ends in "in PACKAGES". hack/test.sh adds
+// those up.
+var coverageLine = regexp.MustCompile(`(?m)coverage: ([0-9.]+)% of statements$`)
 
 // coverage reads what go test -cover says in a package's output. It reports false
 // where there is no such line, or nothing to cover.

@@ -40,18 +40,11 @@ func (p *Pool[T]) PauseFor(id string, c *Claim, d time.Duration) {
 	e.clientPauses[c] = max(e.clientPauses[c], now+min(d, maxPause))
 }
 
-// Paused reports whether a member is currently paused for requests without a [Claim].
-func (p *Pool[T]) Paused(id string) bool { return p.PausedFor(id, nil) }
-
 // PausedFor reports whether a member is currently paused, for all clients or for this one.
 func (p *Pool[T]) PausedFor(id string, c *Claim) bool {
 	e := find(p.current.Load().entries, id)
 	return e != nil && e.pausedFor(c, p.clock.now())
 }
-
-// AllPaused reports whether all of the best-ranked members are paused for requests without a [Claim].
-// It returns false if no member is eligible.
-func (p *Pool[T]) AllPaused() bool { return p.AllPausedFor(nil) }
 
 // AllPausedFor reports whether all of the best-ranked members are paused for a client. It returns
 // false if no member is eligible.

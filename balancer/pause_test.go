@@ -17,30 +17,30 @@ func TestAPausedMemberGetsOnlyClientsRequests(t *testing.T) {
 		p.Pause(bound, time.Second) // does not shorten the pause
 		equal(t, "kuberelay's own request", picked(t, p, own), other)
 		equal(t, "the client's request", picked(t, p, client), bound)
-		equal(t, "all are paused", p.AllPaused(), false)
+		equal(t, "all are paused", p.AllPausedFor(nil), false)
 		if a, ok := p.Hedge(Request{Tried: []string{other}}, 1); ok {
 			t.Errorf("a hedge goes to %s", a.ID())
 		}
 
 		p.Pause(other, time.Hour)
 		synctest.Sleep(8*time.Second - 1)
-		equal(t, "all are paused", p.AllPaused(), true)
+		equal(t, "all are paused", p.AllPausedFor(nil), true)
 		if a, ok := p.Pick(own); ok {
 			t.Errorf("kuberelay's own request goes to %s", a.ID())
 		}
 
 		synctest.Sleep(1)
 		equal(t, "kuberelay's own request after the pause", picked(t, p, own), bound)
-		equal(t, "the long pause lasts", p.Paused(other), true)
+		equal(t, "the long pause lasts", p.PausedFor(other, nil), true)
 		synctest.Sleep(maxPause)
-		equal(t, "the long pause lasts after a minute", p.Paused(other), false)
+		equal(t, "the long pause lasts after a minute", p.PausedFor(other, nil), false)
 	})
 }
 
 func TestAnEmptyPoolIsNotPaused(t *testing.T) {
 	p := newTestPool(PolicySticky, Down)
 	p.Pause("unknown", time.Second)
-	equal(t, "paused", p.Paused("unknown") || p.AllPaused(), false)
+	equal(t, "paused", p.PausedFor("unknown", nil) || p.AllPausedFor(nil), false)
 }
 
 func TestAPauseForOneClientLeavesTheOthersAlone(t *testing.T) {

@@ -68,7 +68,7 @@ func (c *Cluster) othersThat(can func(candidate) bool, id string) (others []*mem
 		s := c.candidateOf(m)
 		s.breaker = status.Breaker
 		s.drained = status.Draining
-		s.paused = c.pool.Paused(status.ID)
+		s.paused = c.pool.PausedFor(status.ID, nil)
 		s.sameServer = c.sameServer(id, status.ID)
 		if can(s) {
 			others = append(others, m)

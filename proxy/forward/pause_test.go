@@ -24,7 +24,7 @@ func TestWhomARetryAfterPauses(t *testing.T) {
 			StatusCode: test.code, Body: http.NoBody,
 			Header: http.Header{"Retry-After": {"60"}, flowSchemaHeader: {test.flowSchema}},
 		})
-		own, others, lookups := c.Pool.PausedFor("a", &client), c.Pool.PausedFor("a", &other), c.Pool.Paused("a")
+		own, others, lookups := c.Pool.PausedFor("a", &client), c.Pool.PausedFor("a", &other), c.Pool.PausedFor("a", nil)
 		if !own || others != test.everybody || lookups != test.everybody {
 			t.Errorf("%s pauses the client: %t, others: %t, lookups: %t", name, own, others, lookups)
 		}

@@ -60,7 +60,7 @@ func (x *exchange) reconnect(late *httpclient.Call) *httpclient.Call {
 			return late
 		}
 	}
-	release, ok := u.ReconnectFor(x.Account.name(), late.Done())
+	release, ok := u.Reconnect(x.Account.name(), late.Done())
 	if !ok {
 		return late
 	}

@@ -78,7 +78,7 @@ func (r *Request) readBody() *Failure {
 		_ = http.NewResponseController(r.Writer).SetReadDeadline(time.Time{})
 		body = &peekedBody{ReadCloser: body, unread: payload}
 	}
-	r.Body.stream = replay.NewFor(r.Account.name(), body, r.Cluster.Pool.Config().Retry.MaxBodyBytes)
+	r.Body.stream = replay.New(r.Account.name(), body, r.Cluster.Pool.Config().Retry.MaxBodyBytes)
 	return nil
 }
 

@@ -89,7 +89,7 @@ func TestRetryAfterForARepeatPausesOnlyIfItIsTheAPIServers(t *testing.T) {
 			c.Hooks.Hedged = func(result string) { repeated = repeated || result == "lost" }
 			getAs(t, c, "alice", "/api")
 			getAs(t, c, "alice", path)
-			if paused := c.Pool.Paused("a.test:80"); !repeated || paused != want {
+			if paused := c.Pool.PausedFor("a.test:80", nil); !repeated || paused != want {
 				t.Errorf("%s: repeated %t and paused %t, want true and %t", path, repeated, paused, want)
 			}
 		})

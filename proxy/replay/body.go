@@ -39,12 +39,9 @@ type Body struct {
 	read    int64 // bytes received from the client so far
 }
 
-// New returns a Body that keeps up to limit bytes of what the client sends.
-func New(client io.ReadCloser, limit int64) *Body { return NewFor("", client, limit) }
-
-// NewFor is [New] for one of several clients, named owner. The bodies of one owner cannot take all of
-// the memory that the process has for retries.
-func NewFor(owner string, client io.ReadCloser, limit int64) *Body {
+// New returns a Body that keeps up to limit bytes of what the client sends. owner names the client, so
+// that the bodies of one client cannot take all of the memory that the process has for retries.
+func New(owner string, client io.ReadCloser, limit int64) *Body {
 	return &Body{client: client, owner: owner, limit: limit, readLock: make(chan struct{}, 1)}
 }
 

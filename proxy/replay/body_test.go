@@ -12,7 +12,7 @@ import (
 
 func TestBodyIsReadAgainFromItsBeginning(t *testing.T) {
 	before := held.Total()
-	b := New(io.NopCloser(iotest.OneByteReader(strings.NewReader("0123456789"))), 64)
+	b := New("", io.NopCloser(iotest.OneByteReader(strings.NewReader("0123456789"))), 64)
 	first := b.Reader()
 	if _, err := io.ReadFull(first, make([]byte, 4)); err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestBodyIsReadAgainFromItsBeginning(t *testing.T) {
 func TestBodyBeyondTheLimitStreamsOnce(t *testing.T) {
 	before := held.Total()
 	whole := bytes.Repeat([]byte("x"), 1000)
-	b := New(io.NopCloser(bytes.NewReader(whole)), 100)
+	b := New("", io.NopCloser(bytes.NewReader(whole)), 100)
 	first := b.Reader()
 	if got, err := io.ReadAll(first); err != nil || !bytes.Equal(got, whole) {
 		t.Fatalf("the first attempt must see all: %d bytes, %v", len(got), err)
@@ -55,7 +55,7 @@ func TestBodyBeyondTheLimitStreamsOnce(t *testing.T) {
 }
 
 func TestBodyThatTheClientBrokeOffIsNotSentAgain(t *testing.T) {
-	b := New(io.NopCloser(io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrUnexpectedEOF))), 100)
+	b := New("", io.NopCloser(io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrUnexpectedEOF))), 100)
 	if _, err := io.ReadAll(b.Reader()); err != io.ErrUnexpectedEOF {
 		t.Fatalf("error %v, want %v", err, io.ErrUnexpectedEOF)
 	}
@@ -69,7 +69,7 @@ func TestBodyThatTheClientBrokeOffIsNotSentAgain(t *testing.T) {
 func TestBodyAnswersWhileTheClientIsReadFrom(t *testing.T) {
 	in, client := io.Pipe()
 	asked := make(chan struct{}, 10)
-	b := New(io.NopCloser(readerFunc(func(p []byte) (int, error) {
+	b := New("", io.NopCloser(readerFunc(func(p []byte) (int, error) {
 		asked <- struct{}{}
 		return in.Read(p)
 	})), 100)
@@ -108,7 +108,7 @@ func TestBodyAnswersWhileTheClientIsReadFrom(t *testing.T) {
 func TestBodyIsReleasedWhileTheClientIsReadFrom(t *testing.T) {
 	in, client := io.Pipe()
 	asked := make(chan struct{}, 10)
-	b := New(io.NopCloser(readerFunc(func(p []byte) (int, error) {
+	b := New("", io.NopCloser(readerFunc(func(p []byte) (int, error) {
 		asked <- struct{}{}
 		return in.Read(p)
 	})), 100)
@@ -144,7 +144,7 @@ func TestBodiesShareTheirMemory(t *testing.T) {
 	free := maxHeld - held.Total()
 	held.TryAcquire("", free, maxHeld)
 	defer held.Release("", free)
-	b := New(io.NopCloser(strings.NewReader("0123456789")), 100)
+	b := New("", io.NopCloser(strings.NewReader("0123456789")), 100)
 	if got, err := io.ReadAll(b.Reader()); err != nil || string(got) != "0123456789" {
 		t.Fatalf("read %q, %v", got, err)
 	}
@@ -159,7 +159,7 @@ func TestOneClientCannotUseUpTheMemoryForBodies(t *testing.T) {
 	held.TryAcquire("", others, maxHeld)
 	defer held.Release("", others)
 	kept := func(owner string) bool {
-		b := NewFor(owner, io.NopCloser(bytes.NewReader(make([]byte, size))), size)
+		b := New(owner, io.NopCloser(bytes.NewReader(make([]byte, size))), size)
 		t.Cleanup(b.Release)
 		io.Copy(io.Discard, b.Reader())
 		return b.Rewindable()

@@ -38,7 +38,7 @@ func TestBuffer(t *testing.T) {
 						_, _ = client.Write(piece)
 					}
 				}()
-				b, began, before := New(in, test.limit), time.Now(), held.Total()
+				b, began, before := New("", in, test.limit), time.Now(), held.Total()
 				got := b.Buffer(t.Context(), size)
 				if (got != nil) != test.buffered || got != nil && !bytes.Equal(got, content) {
 					t.Errorf("%d bytes are buffered, want all: %t", len(got), test.buffered)

@@ -21,9 +21,11 @@ func TestDisableHTTP2AppliesAsInClientGo(t *testing.T) {
 	for value, want := range map[string]string{"": "HTTP/2.0", "true": "HTTP/1.1"} {
 		t.Run(want, func(t *testing.T) {
 			t.Setenv("DISABLE_HTTP2", value)
-			u := New(Options{URL: &url.URL{Scheme: "https", Host: s.Listener.Addr().String()}, TLS: &tls.Config{RootCAs: roots}, Dial: new(net.Dialer).DialContext})
+			u := New(Options{
+				URL: &url.URL{Scheme: "https", Host: s.Listener.Addr().String()}, TLS: &tls.Config{RootCAs: roots},
+				Dial: new(net.Dialer).DialContext, HealthData: noAlternative,
+			})
 			defer u.Close()
-			u.SetPatient(true)
 			resp, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: http.MethodGet, Target: "/", Host: "u"})
 			if err != nil {
 				t.Fatal(err)

@@ -7,12 +7,17 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
+
+// noAlternative is the health data of a cluster's only server.
+func noAlternative() silence.HealthData { return silence.HealthData{} }
 
 // TestHandshakesMayTakeLongerWhereNothingIsBetter measures how long requests and
 // watches wait for a handshake that never ends.
@@ -43,10 +48,14 @@ func TestHandshakesMayTakeLongerWhereNothingIsBetter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				u := New(Options{ID: "u", URL: &url.URL{Scheme: "https", Host: "u:6443"}, TLS: &tls.Config{ServerName: "u"}, Dial: silent})
+				var alternative atomic.Bool
+				u := New(Options{
+					ID: "u", URL: &url.URL{Scheme: "https", Host: "u:6443"}, TLS: &tls.Config{ServerName: "u"}, Dial: silent,
+					HealthData: func() silence.HealthData { return silence.HealthData{Alternative: alternative.Load()} },
+				})
 				defer u.Close()
 				for _, patient := range []bool{false, true, false} {
-					u.SetPatient(patient)
+					alternative.Store(!patient)
 					want := httpclient.DefaultHandshakeTimeout
 					if patient {
 						want = 10 * time.Second

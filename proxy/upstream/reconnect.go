@@ -7,14 +7,9 @@ import "sync"
 // reason of its own.
 const maxReconnects = 2
 
-// Reconnect is [Upstream.ReconnectFor] for clients that are not told apart.
-func (u *Upstream) Reconnect(answered <-chan struct{}) (release func(), ok bool) {
-	return u.ReconnectFor("", answered)
-}
-
-// ReconnectFor waits for a client's turn to send a read again over a new connection. It returns false
+// Reconnect waits for a client's turn to send a read again over a new connection. It returns false
 // if the read gets its response first.
-func (u *Upstream) ReconnectFor(client string, answered <-chan struct{}) (release func(), ok bool) {
+func (u *Upstream) Reconnect(client string, answered <-chan struct{}) (release func(), ok bool) {
 	turn := u.turns.ref(client, 1)
 	if acquire(turn, answered) {
 		if acquire(u.reconnects, answered) {

@@ -12,12 +12,12 @@ func TestReadsTakeTurnsToReconnect(t *testing.T) {
 	u := New(Options{URL: &url.URL{Scheme: "http", Host: "api.test"}})
 	answered := make(chan struct{})
 	close(answered)
-	release, _ := u.Reconnect(nil)
-	if _, ok := u.Reconnect(answered); ok {
+	release, _ := u.Reconnect("", nil)
+	if _, ok := u.Reconnect("", answered); ok {
 		t.Error("a second read is sent again beside the first")
 	}
 	release()
-	if _, ok := u.Reconnect(nil); !ok {
+	if _, ok := u.Reconnect("", nil); !ok {
 		t.Error("the turn is not passed on")
 	}
 }
@@ -29,7 +29,7 @@ func TestOneClientCannotTakeEveryTurnToReconnect(t *testing.T) {
 		reconnect := func(client string, want bool) func() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			release, ok := u.ReconnectFor(client, ctx.Done())
+			release, ok := u.Reconnect(client, ctx.Done())
 			if ok != want {
 				t.Fatalf("%s gets a turn: %t, want %t", client, ok, want)
 			}

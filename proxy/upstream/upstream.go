@@ -46,7 +46,7 @@ type Options struct {
 	// no limit.
 	MaxDials int
 	// HealthData is what the health checks know about the server. It decides how long requests wait while the
-	// server is unresponsive. If it is nil, [Upstream.SetPatient] decides.
+	// server is unresponsive. If it is nil, the server is assumed to have an alternative.
 	HealthData silence.Source
 }
 
@@ -68,7 +68,6 @@ type Upstream struct {
 	Silence silence.Reads
 
 	failed  atomic.Pointer[string] // the client whose request failed last
-	patient atomic.Bool
 	witness atomic.Pointer[func()] // ends the wait of the witness, if there is one; see [Upstream.Testify]
 	closing sync.Once
 	closed  chan struct{}
@@ -103,19 +102,13 @@ func New(o Options) *Upstream {
 		turns:      clientTurns{byClient: map[string]*clientTurn{}},
 	}
 	if o.HealthData == nil {
-		o.HealthData = func() silence.HealthData { return silence.HealthData{Alternative: !u.patient.Load()} }
+		o.HealthData = func() silence.HealthData { return silence.HealthData{Alternative: true} }
 	}
 	u.open = func(c *tls.Certificate) *Connections { return u.newConnections(&o, withCertificate(o.TLS, c)) }
 	u.own = u.newConnections(&o, o.TLS)
 	u.plain = u.open(nil)
 	return u
 }
-
-// SetPatient gives TLS handshakes 10 s instead of 3 s, for a server that has no alternative.
-// It has no effect if there is [Options.HealthData].
-//
-// Deprecated: Set [Options.HealthData], which adapts the timeouts to the server's health.
-func (u *Upstream) SetPatient(on bool) { u.patient.Store(on) }
 
 // withCertificate returns a copy of base with the given client certificate in place of its own. It
 // returns nil if base is nil, as it is for an http:// server.

@@ -72,9 +72,9 @@ func TestWatchesUseHTTP1WhereTheServerHasNoHTTP2(t *testing.T) {
 			dials.Add(1)
 			return new(net.Dialer).DialContext(ctx, network, address)
 		},
+		HealthData: noAlternative,
 	})
 	defer u.Close()
-	u.SetPatient(true)
 	for range 3 {
 		resp, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: http.MethodGet, Target: "/", Host: "u", Close: true})
 		if err != nil {

@@ -15,7 +15,7 @@ func TestContactShowsAPendingProbeBeforeItTimesOut(t *testing.T) {
 		}
 		then := time.Now()
 		b.prober.set("a", hangs("/readyz"))
-		b.group.ObservePass("a", then.UnixNano())
+		b.group.Observe("a", Pass)
 		b.group.ProbeNow("a")
 		b.until(2 * time.Second)
 		if probing, passed := b.group.Contact("a"); !probing.Equal(then) || !passed.Equal(then) || b.group.State("a") != Ready {

@@ -10,16 +10,14 @@ import (
 var forbids = responds(Result{Kind: Pass, Code: 403})
 
 func TestOnlyAResponseThatNeedsEtcdExcusesAHangingProbe(t *testing.T) {
-	for want, observe := range map[State]func(*Group, string, int64){
-		Ready: (*Group).ObservePass, Degraded: (*Group).ObserveAlive,
-	} {
+	for want, kind := range map[State]ResultKind{Ready: Pass, Degraded: Alive} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newHarness(t, Config{}, targets("a b")...)
 			b.run()
 			b.prober.set("a", hangs("/readyz"))
 			for at := time.Duration(0); at < 20*time.Second; at += 300 * time.Millisecond {
 				b.until(at)
-				observe(b.group, "a", time.Now().UnixNano())
+				b.group.Observe("a", kind)
 			}
 			if got := b.group.State("a"); got != want {
 				t.Errorf("the server is %s, want %s", got, want)
@@ -65,7 +63,7 @@ func TestAServerWhoseProbesAreExcusedMakesNoOtherStale(t *testing.T) {
 				b.prober.set("b", up)
 			}
 			b.until(at)
-			b.group.ObservePass("b", time.Now().UnixNano())
+			b.group.Observe("b", Pass)
 		}
 		log := strings.Join(b.take(), "\n")
 		if strings.Contains(log, "stale a") || b.group.State("a") == Ready || b.group.State("b") != Ready {

@@ -226,7 +226,7 @@ func TestARemovedTargetReportsNothingAndIsForgotten(t *testing.T) {
 			t.Errorf("forgotten (-want +got):\n%s", diff)
 		}
 		b.group.Observe("a", Refused)
-		b.group.ObservePass("a", time.Now().UnixNano())
+		b.group.Observe("a", Pass)
 		b.group.ProbeNow("a")
 		b.until(20 * time.Second)
 		b.expect()
@@ -372,11 +372,10 @@ func TestCommonProblem(t *testing.T) {
 func BenchmarkObservePass(b *testing.B) {
 	g := NewGroup(Config{}, newFakeProber(), Options{})
 	g.Set(targets("a b c"))
-	now := time.Now().UnixNano()
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			g.ObservePass("b", now)
+			g.Observe("b", Pass)
 		}
 	})
 }

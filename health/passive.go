@@ -22,7 +22,10 @@ const (
 //
 // Refused, Unreachable, Unresolved, Reset and Timeout trigger a probe, and together count as one
 // failure until that probe ends. ShuttingDown marks the target DEGRADED immediately, and Certificate
-// marks it MISCONFIGURED. Pass is equivalent to [Group.ObservePass]. Other kinds only trigger a probe.
+// marks it MISCONFIGURED. Other failures only trigger a probe.
+//
+// Pass and Alive take no lock, and are cheap enough to report for every request. Alive shows that the
+// process runs, but does not excuse a hanging probe.
 func (g *Group) Observe(id string, o ResultKind) { g.observe(id, o, explanation{}) }
 
 // ObserveError classifies a request's error and reports it like [Group.Observe], with a reason that
@@ -32,22 +35,6 @@ func (g *Group) ObserveError(id string, err error) {
 	g.observe(id, kind, explanation{diagnoseError(kind, err), reason})
 }
 
-// ObservePass records a successful client request at now, in Unix nanoseconds. It takes no lock, and
-// is cheap enough to call for every request. If the response needed no etcd, use [Group.ObserveAlive].
-func (g *Group) ObservePass(id string, now int64) {
-	if w := g.targetSet.Load().byID[id]; w != nil {
-		w.recordRequestSuccess(now)
-	}
-}
-
-// ObserveAlive is like [Group.ObservePass] for a response that needed no etcd, such as a read from the
-// watch cache. It shows that the process runs, but does not excuse a hanging probe.
-func (g *Group) ObserveAlive(id string, now int64) {
-	if w := g.targetSet.Load().byID[id]; w != nil {
-		storeCoarsely(&w.lastRequestSuccess, now)
-	}
-}
-
 func (g *Group) observe(id string, o ResultKind, reason explanation) {
 	w := g.targetSet.Load().byID[id]
 	if w == nil || o >= resultKinds {
@@ -55,6 +42,10 @@ func (g *Group) observe(id string, o ResultKind, reason explanation) {
 	}
 	if o == Pass {
 		w.recordRequestSuccess(time.Now().UnixNano())
+		return
+	}
+	if o == Alive {
+		storeCoarsely(&w.lastRequestSuccess, time.Now().UnixNano())
 		return
 	}
 	w.post(func(in *inbox) {

@@ -51,6 +51,10 @@ const (
 	// Unverified: the server is ready, but its cluster identity is unverified. It counts as a failure.
 	// Only a [Prober] that compares identities returns it.
 	Unverified
+	// Alive: the upstream has responded to a client request, but could have done so without etcd.
+	Alive
+	// RequestFailed: a client request has failed, perhaps because of its client. Only a probe can tell.
+	RequestFailed
 
 	resultKinds
 )
@@ -58,6 +62,7 @@ const (
 var resultKindNames = [resultKinds]string{
 	"unprobed", "pass", "not-ready", "shutting-down", "refused", "unreachable", "unresolved",
 	"timeout", "connect-timeout", "reset", "certificate", "credential", "protocol", "local", "wrong-cluster", "unproved",
+	"alive", "request-failed",
 }
 
 // String returns a short name in lower case, fit for a metric's label.

@@ -70,7 +70,7 @@ func TestHealthDataTracksServerActivity(t *testing.T) {
 		if e := b.group.HealthData("a"); !e.SilentSince.Equal(at(0)) || !e.AnsweringSince.IsZero() || e.Alternative {
 			t.Errorf("while both are frozen: %+v", e)
 		}
-		b.group.ObservePass("a", time.Now().UnixNano())
+		b.group.Observe("a", Pass)
 		if e := b.group.HealthData("a"); !e.SilentSince.Equal(at(20 * time.Second)) {
 			t.Errorf("after an answer to a request: %+v", e)
 		}

@@ -10,9 +10,9 @@ import (
 // firstProbesTime is how long after the start the first probes of a nearby cluster have finished.
 const firstProbesTime = 500 * time.Millisecond
 
-// awaitHostAfterIdleMode implements [forward.ProbeHooks.AwaitBeforeSession]. A host may have been drained during idle
+// AwaitBeforeSession implements [forward.Probes]. A host may have been drained during idle
 // mode. It would still serve the session, which would then delay the drain, or end with the host.
-func (c *Cluster) awaitHostAfterIdleMode(ctx context.Context, id string) (waited bool) {
+func (c *Cluster) AwaitBeforeSession(ctx context.Context, id string) (waited bool) {
 	if !c.usage.justWoken() || !c.hosts.upstreams.Is(id) {
 		return false
 	}
@@ -22,10 +22,10 @@ func (c *Cluster) awaitHostAfterIdleMode(ctx context.Context, id string) (waited
 	return c.group.AwaitProbe(ctx, id, woken)
 }
 
-// awaitFirstProbes implements [forward.ProbeHooks.AwaitFirst]. The first probes need new connections and an
-// identity check, so they get firstProbesTime even if the caller has less patience. An unreachable address must not
+// AwaitFirstProbes implements [forward.Probes]. The first probes need new connections and an
+// identity check, so they get firstProbesTime even if the caller has a shorter limit. An unreachable address must not
 // delay the caller for longer.
-func (c *Cluster) awaitFirstProbes(ctx context.Context, waitLimit time.Duration, done func() bool) {
+func (c *Cluster) AwaitFirstProbes(ctx context.Context, waitLimit time.Duration, done func() bool) {
 	wait := max(waitLimit, time.Until(c.started.Load().Add(firstProbesTime)))
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

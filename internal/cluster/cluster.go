@@ -158,12 +158,13 @@ type Cluster struct {
 	progress  broadcast // sent after each probe, change of state and discovery
 
 	fetchFailed atomicvalue.Value[time.Time] // when a fetch of the kubeconfig's credential last failed
-	mismatchLog logthrottle.Throttle         // rate-limits onMismatch
+	mismatchLog logthrottle.Throttle         // rate-limits Mismatched
 
-	route  *forward.Cluster
-	usage  usage
-	status stall.Query[admin.ClusterStatus]
-	tasks  tasks
+	route       *forward.Cluster
+	lostStreams lostStreams
+	usage       usage
+	status      stall.Query[admin.ClusterStatus]
+	tasks       tasks
 }
 
 // New builds a cluster. It reads the kubeconfig, but opens no connection. After an error, nothing
@@ -194,17 +195,8 @@ func New(o Options) (*Cluster, error) {
 		StillWaiting: func() { c.ProbeNow("") },
 		Random:       o.Random,
 	})
+	c.lostStreams.cluster = c
 	c.route = newRoute(c)
-	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
-	forward.SetViaHosts(c.route, c.hasHosts)
-	forward.SetNamesHosts(c.route, c.viaHosts)
-	forward.SetRefusesOwn(c.route, func(id string) bool { return c.member(id).reportedState(health.Ready) != health.Ready })
-	forward.SetCompresses(c.route, func() bool { return !c.kubeconfig.Endpoint().DisableCompression })
-	forward.SetProbeHooks(c.route, forward.ProbeHooks{AwaitBeforeSession: c.awaitHostAfterIdleMode, AwaitFirst: c.awaitFirstProbes})
-	forward.SetSteeringHooks(c.route, forward.SteeringHooks{
-		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
-		Failed: func(id string) { c.tests.Suspect(id, "") }, StorageFailed: c.tests.SuspectStorage,
-	})
 	probes := health.HTTPProberOptions{
 		TLS:         c.probeTLS,
 		Dial:        dialForProbe,

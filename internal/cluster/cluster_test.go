@@ -14,7 +14,6 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
-	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 func TestAServerThatFailsAndComesBack(t *testing.T) {
@@ -44,12 +43,11 @@ func TestAServerThatFailsAndComesBack(t *testing.T) {
 		if err := c.Ready(); err == nil || !strings.Contains(err.Error(), first+" is DOWN") {
 			t.Errorf("ready: %v, want the reason of each server", err)
 		}
-		if why, wait, retry := c.explainOutage(outage); !strings.HasPrefix(why, first) || !wait || !retry {
-			t.Errorf("reason %q, wait %t, retry %t, want both", why, wait, retry)
+		if o := c.explainOutage(outage); !strings.HasPrefix(o.States, first) || !o.Wait || !o.Retry {
+			t.Errorf("got %+v, want to wait and to retry", o)
 		}
-		if why, wait, retry := c.explainOutage(time.Now().Add(holdWindow + time.Second)); !strings.HasPrefix(why, first) ||
-			wait || !retry {
-			t.Errorf("later in the outage: reason %q, wait %t, retry %t, want only to retry", why, wait, retry)
+		if o := c.explainOutage(time.Now().Add(holdWindow + time.Second)); !strings.HasPrefix(o.States, first) || o.Wait || !o.Retry {
+			t.Errorf("later in the outage: got %+v, want only to retry", o)
 		}
 		all[0].Up()
 		c.ProbeNow(first)
@@ -147,7 +145,7 @@ func TestAResponseToAnotherRequestIsReportedOnce(t *testing.T) {
 	testnet.Test(t, func(t *testing.T) {
 		c, id := unstarted(t)
 		for range 3 {
-			c.route.Hooks.Mismatched(id)
+			c.Mismatched(id)
 		}
 		if len(c.events) != 1 || c.events[0].Kind != admin.EventMismatch ||
 			c.logs.FilterMessageSnippet("response to another").Len() != 1 {
@@ -162,26 +160,25 @@ func TestPassiveHealthChecksChangeTheState(t *testing.T) {
 		c := run(t, all)
 		id := all[0].Addr
 		c.awaitState(id, "READY")
-		hooks := c.route.Hooks
-		for _, o := range []forward.Observation{
-			forward.ObservePass, forward.ObserveNothing, forward.ObserveReset, forward.ObserveTimeout,
+		for _, o := range []health.ResultKind{
+			health.Pass, health.Alive, health.Reset, health.Timeout,
 		} {
-			hooks.Observe(id, o, nil)
+			c.Observe(id, o, nil)
 		}
-		hooks.NoUpstream()
-		hooks.Attempt(id, admin.OutcomeReset, time.Millisecond)
-		hooks.Retry(admin.OutcomeReset)
-		hooks.Retry("refused")
-		hooks.BudgetExhausted()
+		c.NoUpstream()
+		c.Attempted(id, admin.OutcomeReset, time.Millisecond)
+		c.Retried(admin.OutcomeReset)
+		c.Retried("refused")
+		c.BudgetExhausted()
 		c.await("a timeout makes the server SUSPECT", func() bool {
 			return c.logs.FilterMessage("API server is SUSPECT").Len() > 0
 		})
 		all[0].Down()
-		hooks.Observe(id, forward.ObserveRefused, errors.New("connection refused"))
+		c.Observe(id, health.Refused, errors.New("connection refused"))
 		c.awaitState(id, "DOWN")
 		all[0].Up()
 		c.awaitState(id, "READY")
-		hooks.Observe(id, forward.ObserveShuttingDown, nil)
+		c.Observe(id, health.ShuttingDown, nil)
 		c.awaitState(id, "DEGRADED")
 	})
 }
@@ -206,8 +203,8 @@ func TestARequestWaitsUntilTheFirstReadyServerIsInTheBalancer(t *testing.T) {
 		c := run(t, servers(t, 1))
 		c.await("the first transition", func() bool { return c.everReady.Load() && c.member(c.IDs()[0]).probed.Load() })
 		c.everReady.Store(false)
-		if why, wait, _ := c.explainOutage(time.Now()); !wait {
-			t.Errorf("the request fails at once: %s", why)
+		if o := c.Outage(); !o.Wait {
+			t.Errorf("the request fails at once: %s", o.States)
 		}
 	})
 }

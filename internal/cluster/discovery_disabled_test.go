@@ -18,7 +18,7 @@ func TestAListFromBeforeDiscoveryWasDisabledPreventsNoComparison(t *testing.T) {
 			if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: cached}); err != nil {
 				t.Fatal(err)
 			}
-			if c.sameServer("192.0.2.1:443", "192.0.2.2:443") {
+			if c.SameServer("192.0.2.1:443", "192.0.2.2:443") {
 				t.Errorf("with the cached list %v, two addresses count as one server", cached)
 			}
 		}

@@ -56,9 +56,10 @@ func (r *memberSet) syncDrained() {
 	}
 }
 
-// onlyLeaving reports whether a member gets no new requests although no operator has drained it, as when its
-// address has left DNS. Its streams stay, as they would with kubectl.
-func (r *memberSet) onlyLeaving(id string) bool {
+// KeepsStreams implements [forward.Upstreams]. If a member gets no new requests although no operator has drained
+// it, as when its address has left DNS, its streams stay, as they would with kubectl.
+func (c *Cluster) KeepsStreams(id string) bool {
+	r := &c.members
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.all()[id]

@@ -23,10 +23,10 @@ import (
 // fallbackProbeAge is the age of a server's last probe at which a fallback triggers a new one.
 const fallbackProbeAge = 2 * time.Second
 
-// fallback implements [forward.Hooks.LastTry]. It prefers a primary address that has an open connection, then
+// Fallback implements [forward.Upstreams]. It prefers a primary address that has an open connection, then
 // a verified one, and otherwise returns the kubeconfig's server by name. There is no fallback while a route
 // through a peer may work.
-func (c *Cluster) fallback(tried []string) *upstream.Upstream {
+func (c *Cluster) Fallback(tried []string) *upstream.Upstream {
 	if c.router.hasRoute() {
 		return nil
 	}

@@ -67,7 +67,7 @@ func TestTheFallbackGoesByNameWhenNoAddressWorks(t *testing.T) {
 			string(body) != "by name" {
 			t.Errorf("%d %s, %v", code, body, err)
 		}
-		if u := c.fallback([]string{"192.0.2.2:443", "192.0.2.3:443", "localhost:443"}); u != nil {
+		if u := c.Fallback([]string{"192.0.2.2:443", "192.0.2.3:443", "localhost:443"}); u != nil {
 			t.Errorf("%s is tried twice", u.ID)
 		}
 	})
@@ -83,7 +83,7 @@ func TestTheFallbackSkipsAnAddressOfAnotherCluster(t *testing.T) {
 		c.awaitState(id, "MISCONFIGURED")
 		all[1].Down()
 		c.awaitState(all[1].Addr, "DOWN")
-		if u := c.fallback(nil); u != nil {
+		if u := c.Fallback(nil); u != nil {
 			t.Errorf("the fallback goes to %s", u.ID)
 		}
 		_, port, _ := strings.Cut(id, ":")
@@ -116,9 +116,9 @@ func TestCheckAliveDetectsADeadServer(t *testing.T) {
 	testnet.Test(t, func(t *testing.T) {
 		all := servers(t, 1)
 		c, id := run(t, all), all[0].Addr
-		c.await("a living server", func() bool { alive, _ := c.checkAlive(t.Context(), id); return alive })
+		c.await("a living server", func() bool { alive, _ := c.Probe(t.Context(), id); return alive })
 		all[0].Down()
-		if alive, _ := c.checkAlive(t.Context(), id); alive {
+		if alive, _ := c.Probe(t.Context(), id); alive {
 			t.Error("a dead server is alive")
 		}
 	})

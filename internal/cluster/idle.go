@@ -81,10 +81,11 @@ func (u *usage) setIdle(on bool) {
 	u.gate.Rest(on)
 }
 
-// onRequest implements [forward.Hooks.Arrive]. It leaves idle mode, but only once there is a credential.
+// Arrive implements [forward.Health]. It leaves idle mode, but only once there is a credential.
 // Without one, the probes could verify no address, and would back off while the user logs in.
-func (u *usage) onRequest(ctx context.Context) {
-	k := u.cluster.kubeconfig
+func (c *Cluster) Arrive(ctx context.Context) {
+	u := &c.usage
+	k := c.kubeconfig
 	if u.followsKubeconfig {
 		k.Refresh()
 	}
@@ -93,9 +94,9 @@ func (u *usage) onRequest(ctx context.Context) {
 	}
 	if u.gate.Closed() {
 		wait, done := context.WithTimeout(ctx, wakeRefreshWait)
-		u.cluster.tasks.run(func(ctx context.Context) {
+		c.tasks.run(func(ctx context.Context) {
 			k.Refresh()
-			u.cluster.names.RefreshStale(ctx)
+			c.names.RefreshStale(ctx)
 			done()
 		})
 		<-wait.Done()

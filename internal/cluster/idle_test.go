@@ -33,7 +33,7 @@ func TestIdleModeKeepsAConnectionUntilTheCredentialIsRefused(t *testing.T) {
 		}
 		all[0].Handle("GET /readyz", fakeapi.Text(http.StatusUnauthorized, ""))
 		c.usage.keepAlive(t.Context()) // it would go on for hours
-		if c.usage.onRequest(t.Context()); c.usage.gate.Resting() {
+		if c.Arrive(t.Context()); c.usage.gate.Resting() {
 			t.Error("a request has not ended idle mode")
 		}
 	})
@@ -65,7 +65,7 @@ func TestAProbeThatLacksACredentialInIdleModeChangesNoState(t *testing.T) {
 				}
 			}
 		}
-		if c.usage.onRequest(context.Background()); !c.usage.gate.Resting() {
+		if c.Arrive(context.Background()); !c.usage.gate.Resting() {
 			t.Error("a request without a credential has ended idle mode")
 		}
 	})

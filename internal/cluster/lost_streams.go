@@ -23,15 +23,20 @@ type lostStreams struct {
 	continued, ended int // guarded by mu
 }
 
-// record counts a stream that has lost its API server: see [admin.Metrics.StreamResumed].
-func (l *lostStreams) record(result, reason string, gap time.Duration) {
-	l.cluster.metrics.StreamResumed(l.cluster.name, result, reason, gap)
+// Resumed implements [forward.Recorder]: see [admin.Metrics.StreamResumed].
+func (c *Cluster) Resumed(result, reason string, gap time.Duration) {
+	c.metrics.StreamResumed(c.name, result, reason, gap)
 	continued := result == admin.ResumeDone
 	continuedShared := continued && reason == admin.ResumeShared
 	endedAsDirect := result == admin.ResumeImpossible && (reason == admin.ResumeEnded || reason == admin.ResumeShared)
 	if continuedShared || endedAsDirect || reason == admin.ResumeUnread {
 		return // the stream has not lost its API server
 	}
+	c.lostStreams.add(continued)
+}
+
+// add counts a stream that has lost its API server.
+func (l *lostStreams) add(continued bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.continued+l.ended == 0 {

@@ -21,7 +21,7 @@ func TestStreamsThatAreLostTogetherAreReportedTogether(t *testing.T) {
 			}
 			return all
 		}
-		lost := c.Route().Hooks.Resumed
+		lost := c.Resumed
 		lost(admin.ResumeDone, admin.ResumeLost, 0)
 		lost(admin.ResumeFailed, admin.ResumeLost, 0)
 		lost(admin.ResumeDone, admin.ResumeEnded, 0)

@@ -55,7 +55,7 @@ func TestNoRouteLeadsToAnotherClusterWhateverItsProbesShowLater(t *testing.T) {
 			if a, ok := c.pool.Pick(balancer.Request{}); ok && a.ID() == server.Addr {
 				t.Error("the balancer chooses it")
 			}
-			if c.fallback(nil) != nil {
+			if c.Fallback(nil) != nil {
 				t.Error("it is the fallback")
 			}
 			if conn, _, err := c.dialPassthrough(t.Context(), server.Addr); err == nil {

@@ -34,8 +34,8 @@ func TestAHostThatDoesNotKnowTheUserEndsNoOutage(t *testing.T) {
 		down := time.Now()
 		for range 10 {
 			c.awaitProbes(all[1].Addr)
-			_, _, atFirst := c.explainOutage(down)
-			if _, _, later := c.explainOutage(down.Add(restartWindow)); !atFirst || later {
+			atFirst := c.explainOutage(down).Retry
+			if later := c.explainOutage(down.Add(restartWindow)).Retry; !atFirst || later {
 				t.Fatalf("clients are told to retry at first: %t, and later: %t", atFirst, later)
 			}
 		}

@@ -53,7 +53,7 @@ func (c *Cluster) credentialResult(r health.Result, sent *probeRequests) verify.
 		return verify.CredentialUntested
 	case acceptsCredential(r):
 		return verify.CredentialAccepted
-	case c.personal, r.Revoked, c.hosts.upstreams.Any(), c.hasHosts():
+	case c.personal, r.Revoked, c.hosts.upstreams.Any(), c.HasHosts():
 		return verify.CredentialUntested
 	case sent.unavailable:
 		return verify.CredentialUnavailable

@@ -85,7 +85,7 @@ func (p *prober) request(ctx context.Context, m *member, t health.Target, path s
 		c.hosts.onProbe(m, began, f.authenticated())
 	}
 	stop()
-	f.viaHosts = c.hasHosts()
+	f.viaHosts = c.HasHosts()
 	f.needsName = m.advertised && len(endpoint.Authority) == 0
 	f.kubeconfigChanged = m.generation != endpoint.Generation
 	f.onlyConnectingFails = onlyConnectingFails(ctx, m, f.raw, began)

@@ -50,6 +50,7 @@ func (ch *Change) Apply() {
 	c := ch.cluster
 	next := ch.next
 	before := c.config.Swap(&next)
+	c.route.Configure(routeSettings(&next))
 	if before.Balancer != next.Balancer {
 		c.pool.Configure(next.Balancer)
 	}

@@ -102,7 +102,10 @@ func (c *Cluster) Ready() error {
 
 // noneUsable returns the error for a cluster that has no usable upstream.
 func (c *Cluster) noneUsable(servers []health.Status) error {
-	return fmt.Errorf("no %s is usable%s", c.upstreamNoun(), reasons(servers))
+	if len(servers) == 0 {
+		return fmt.Errorf("no %s is usable", c.upstreamNoun())
+	}
+	return fmt.Errorf("no %s is usable; %s", c.upstreamNoun(), reasons(servers))
 }
 
 // remedy returns the remedy for a cause at one of the cluster's upstreams.
@@ -149,12 +152,12 @@ func (c *Cluster) onlyKnownServerHint() string {
 // upstreamNoun returns what messages call an upstream of the cluster.
 func (c *Cluster) upstreamNoun() string { return hosts.UpstreamNoun(c.viaHosts()) }
 
-// viaHosts reports whether messages call the upstreams kuberelay hosts. Requests and probes depend only on hasHosts.
-func (c *Cluster) viaHosts() bool { return c.hosts.serverIsListed.Load() || c.hasHosts() }
+// viaHosts reports whether messages call the upstreams kuberelay hosts. Requests and probes depend only on HasHosts.
+func (c *Cluster) viaHosts() bool { return c.hosts.serverIsListed.Load() || c.HasHosts() }
 
-// hasHosts reports whether the kubeconfig leads to kuberelay hosts. A list of hosts shows that even while all
+// HasHosts reports whether the kubeconfig leads to kuberelay hosts. A list of hosts shows that even while all
 // of them are down.
-func (c *Cluster) hasHosts() bool {
+func (c *Cluster) HasHosts() bool {
 	for id, m := range c.members.all() {
 		if m.advertised {
 			return true
@@ -181,15 +184,15 @@ func reasons(servers []health.Status) string {
 		}
 		ids[state] = append(ids[state], s.ID)
 	}
-	var b strings.Builder
+	var sentences []string
 	for _, state := range states {
 		verb := "is"
 		if len(ids[state]) > 1 {
 			verb = "are"
 		}
-		fmt.Fprintf(&b, "; %s %s %s", strings.Join(ids[state], ", "), verb, state)
+		sentences = append(sentences, fmt.Sprintf("%s %s %s", strings.Join(ids[state], ", "), verb, state))
 	}
-	return b.String()
+	return strings.Join(sentences, "; ")
 }
 
 // IDs returns the upstreams' IDs (host:port), in the pool's order.

@@ -22,7 +22,7 @@ func TestServersWithTheSameReasonAreListedTogether(t *testing.T) {
 		server("a", health.Misconfigured, "wrong CA"), server("b", health.Down, "refused"),
 		server("c", health.Misconfigured, "wrong CA"), server("d", health.Down, ""),
 	})
-	if want := "; a, c are MISCONFIGURED (wrong CA); b is DOWN (refused); d is DOWN"; got != want {
+	if want := "a, c are MISCONFIGURED (wrong CA); b is DOWN (refused); d is DOWN"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
-	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 )
 
 // Package forward compares the responses of READY servers. This file tells it which servers there are to
@@ -18,9 +18,9 @@ import (
 // run is a new process, whose command does not wait until all servers are verified.
 const startupWait = 2 * time.Second
 
-// sameServer implements [forward.SteeringHooks.SameServer]. Routes through peers may lead to one server. So
+// SameServer implements [forward.Upstreams]. Routes through peers may lead to one server. So
 // do all addresses of a cluster that lists a single server, unless the user has named another.
-func (c *Cluster) sameServer(a, b string) bool {
+func (c *Cluster) SameServer(a, b string) bool {
 	m := c.member(a)
 	n := c.member(b)
 	if m == nil || n == nil {
@@ -33,8 +33,8 @@ func (c *Cluster) sameServer(a, b string) bool {
 	return listsOne && !m.configured() && !n.configured()
 }
 
-// starting implements [forward.SteeringHooks.Starting].
-func (c *Cluster) starting(except string) (until time.Time, changed <-chan struct{}) {
+// Starting implements [forward.Probes].
+func (c *Cluster) Starting(except string) (until time.Time, changed <-chan struct{}) {
 	if until = c.started.Load().Add(startupWait); time.Now().After(until) {
 		return time.Time{}, nil
 	}
@@ -45,15 +45,15 @@ func (c *Cluster) starting(except string) (until time.Time, changed <-chan struc
 	c.members.mu.Lock()
 	defer c.members.mu.Unlock()
 	for id, m := range c.members.all() {
-		if !m.announced && !m.retained && (m.probes.Load() == 0 || m.worksNow()) && !c.sameServer(id, except) {
+		if !m.announced && !m.retained && (m.probes.Load() == 0 || m.worksNow()) && !c.SameServer(id, except) {
 			return until, changed
 		}
 	}
 	return time.Time{}, nil
 }
 
-// onMove implements [forward.SteeringHooks.Moved]. One move does not show that the server is at fault.
-func (c *Cluster) onMove(m forward.Move) {
+// Moved implements [forward.Recorder]. One move does not show that the server is at fault.
+func (c *Cluster) Moved(m steering.Move) {
 	c.metrics.Upstream(c.name, m.From).ClientMoved()
 	log := c.log
 	if m.Client != "" {
@@ -72,12 +72,12 @@ func (c *Cluster) onMove(m forward.Move) {
 // notice a repair, so a restart, an undrain, or a passed test after a failed one stands for it.
 func (c *Cluster) repaired(id string) {
 	c.pool.StopAvoiding(id)
-	forward.SteeringTable(c.route).Repaired(id)
+	c.route.Steering.Repaired(id)
 }
 
 // failing returns an upstream's mark for the status, or nil.
 func (c *Cluster) failing(id string) *admin.FailingStatus {
-	if f, ok := forward.SteeringTable(c.route).FailingAt(id); ok {
+	if f, ok := c.route.Steering.FailingAt(id); ok {
 		return &admin.FailingStatus{Kind: f.Kind.String(), Code: f.Code, Until: f.Until.UTC()}
 	}
 	return nil
@@ -89,7 +89,7 @@ func (c *Cluster) failing(id string) *admin.FailingStatus {
 // A mark ends early if the server has served the request, or another has failed it too. The server is then no
 // longer avoided, so that no fault is avoided for hours without an alert.
 func (c *Cluster) reportFailing(id string) {
-	f, failing := forward.SteeringTable(c.route).FailingAt(id)
+	f, failing := c.route.Steering.FailingAt(id)
 	m := c.member(id)
 	if m == nil {
 		return

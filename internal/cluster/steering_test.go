@@ -19,7 +19,7 @@ func TestTwoAddressesOfASingleAPIServerAreNotCompared(t *testing.T) {
 			if err := c.discovery.Lookup(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if same := c.sameServer(all[0].Addr, all[1].Addr); same != (len(listed) == 1) {
+			if same := c.SameServer(all[0].Addr, all[1].Addr); same != (len(listed) == 1) {
 				t.Errorf("the cluster lists %v; the same server: %t", listed, same)
 			}
 		}
@@ -31,7 +31,7 @@ func TestAFailedRequestWaitsOnlyWhileAnotherServerIsBeingVerified(t *testing.T) 
 		all := servers(t, 2)
 		waits := func(c *cluster, started time.Time) bool {
 			c.started.Store(started)
-			until, _ := c.starting(all[0].Addr)
+			until, _ := c.Starting(all[0].Addr)
 			return until.Equal(started.Add(2 * time.Second))
 		}
 		recently := time.Now().Add(time.Hour) // however slow the test is

@@ -23,7 +23,7 @@ type candidate struct {
 	breaker    balancer.BreakerState
 	drained    bool // by an operator, or because it is leaving
 	paused     bool // by a Retry-After
-	sameServer bool // it may be another route to the server that it would replace
+	SameServer bool // it may be another route to the server that it would replace
 }
 
 // serves reports whether the server is READY, and may get requests.
@@ -45,7 +45,7 @@ func (s candidate) takesStreams() bool {
 // breaker must be closed. It must also be another server, and one to which the load can go. A pause does not count,
 // because test reads obey only their own Retry-After.
 func (s candidate) isReference() bool {
-	return s.serves() && !s.drained && s.breaker == balancer.BreakerClosed && !s.sameServer
+	return s.serves() && !s.drained && s.breaker == balancer.BreakerClosed && !s.SameServer
 }
 
 // candidateOf leaves out the fields from the pool.
@@ -69,7 +69,7 @@ func (c *Cluster) othersThat(can func(candidate) bool, id string) (others []*mem
 		s.breaker = status.Breaker
 		s.drained = status.Draining
 		s.paused = c.pool.PausedFor(status.ID, nil)
-		s.sameServer = c.sameServer(id, status.ID)
+		s.SameServer = c.SameServer(id, status.ID)
 		if can(s) {
 			others = append(others, m)
 		}

@@ -21,7 +21,7 @@ func TestWhichServerCanTakeOver(t *testing.T) {
 		"a paused one":                 {func(s *candidate) { s.paused = true }, answers{true, false, true}},
 		"one with an open breaker":     {func(s *candidate) { s.breaker = balancer.BreakerOpen }, answers{requests: true}},
 		"one with a half-open breaker": {func(s *candidate) { s.breaker = balancer.BreakerHalfOpen }, answers{requests: true, streams: true}},
-		"another route to the server":  {func(s *candidate) { s.sameServer = true }, answers{true, true, false}},
+		"another route to the server":  {func(s *candidate) { s.SameServer = true }, answers{true, true, false}},
 	} {
 		s := candidate{ready: true, breaker: balancer.BreakerClosed}
 		c.change(&s)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
-	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestAClusterMovesTheWatchesOfAFrozenServer(t *testing.T) {
@@ -29,13 +29,13 @@ func TestARestartShowsInTheReadyServers(t *testing.T) {
 		all := servers(t, 1)
 		c := run(t, all)
 		c.awaitState(all[0].Addr, "READY")
-		before := c.Route().ReadyServers()[0].Restarts
+		before := c.ReadyServers()[0].Restarts
 		all[0].Down()
 		c.ProbeNow("")
-		c.await("no READY server", func() bool { return len(c.Route().ReadyServers()) == 0 })
+		c.await("no READY server", func() bool { return len(c.ReadyServers()) == 0 })
 		all[0].Up()
 		c.await("a restart", func() bool {
-			return slices.ContainsFunc(c.Route().ReadyServers(), func(s forward.ReadyServer) bool { return s.Restarts != before })
+			return slices.ContainsFunc(c.ReadyServers(), func(s upstream.Ready) bool { return s.Restarts != before })
 		})
 	})
 }

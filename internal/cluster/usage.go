@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -58,17 +57,17 @@ func (u *usage) justWoken() bool {
 	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < wakeTime
 }
 
-// onAttempt implements [forward.Hooks.Use]. The first attempt after idle mode triggers a probe, because the
+// Use implements [forward.Health]. The first attempt after idle mode triggers a probe, because the
 // server's state may be hours old. It never waits.
-func (u *usage) onAttempt(_ context.Context, id string, _ bool) (waited bool) {
+func (c *Cluster) Use(id string) {
+	u := &c.usage
 	if !u.attempted.Load() {
 		u.attempted.Store(true)
 	}
 	u.markUsed()
 	if u.stale.Load() && u.stale.Swap(false) {
-		u.cluster.group.ProbeNow(id)
+		c.group.ProbeNow(id)
 	}
-	return false
 }
 
 // stalledUpstreams implements [health.Options.Waiting], and makes a test due after a long wait. It scans the

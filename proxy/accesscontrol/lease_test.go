@@ -25,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // vanishing are credentials that are available a number of times. The error after that
@@ -77,7 +78,7 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 			}
 			defer log.Close()
 			cluster := testdaemon.ClusterAt(t, readHead) // and breaks off then
-			cluster.Hooks.NoUpstream = func() { noHold.Add(1) }
+			testdaemon.Owner(cluster).OnNoUpstream = func() { noHold.Add(1) }
 			current.Store(accessFor(t, &with, func(a *accesscontrol.Access, g *accesscontrol.Grant) { g.Cluster, a.Audit = cluster, log }))
 			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
 				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
@@ -167,7 +168,7 @@ func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	})
 	hold := cluster.Pool.Config()
 	hold.Retry.HoldWhenAllDown = time.Minute // for the second attempt; nothing waits once the upstream is gone
-	cluster.Hooks.Outlook = func() (why string, wait, retry bool) { return "", false, true }
+	testdaemon.Owner(cluster).Explained = &upstream.Outage{Retry: true}
 	cluster.Pool.Configure(hold)
 	with := &renewed{refused: func() { cluster.Pool.Set(nil) }}
 	current.Store(accessFor(t, with, func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.Cluster = cluster }))

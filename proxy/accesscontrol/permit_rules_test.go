@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/forward"
@@ -28,7 +29,9 @@ func (noObserver) End(*Request)                 {}
 func (noObserver) Denied(*http.Request, Denial) {}
 
 func clusterNamed(name string) *forward.Cluster {
-	return &forward.Cluster{Name: name, Groups: apigroups.New()}
+	c := forward.NewCluster(name, nil, new(fakecluster.Owner))
+	c.Groups = apigroups.New()
+	return c
 }
 
 func policyFor(t *testing.T, resources ...string) *policy.Policy {

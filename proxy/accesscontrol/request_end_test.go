@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // serveAlice passes a GET of alice's to a shared listener with the access.
@@ -29,10 +30,16 @@ func serveAlice(ctx context.Context, o proxy.Options, access *accesscontrol.Acce
 	proxy.NewHandler(o).ServeHTTP(httptest.NewRecorder(), r)
 }
 
+// panickingGroups panics when a watch asks whether it can be resumed.
+type panickingGroups struct{ forward.Groups }
+
+func (panickingGroups) Own(_, _ string) bool { panic("a bug") }
+
 func TestAPanicBeforeAWatchIsSentFreesItsClientsLimit(t *testing.T) {
 	var recorder noted
 	access := accessFor(t, &withheld{}, func(_ *accesscontrol.Access, g *accesscontrol.Grant) {
-		g.Cluster.Resume = func() bool { panic("a bug") }
+		testdaemon.Configure(g.Cluster, func(s *forward.Settings) { s.Streams.Resume = true })
+		g.Cluster.Groups = panickingGroups{}
 	})
 	defer func() {
 		if got := recover(); got != "a bug" {

@@ -128,7 +128,7 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	if in.denyLoop(on) {
 		return nil
 	}
-	on.Arrive(r.Context())
+	on.Health.Arrive(r.Context())
 	return in.admitAuthenticated(client, on, escaped)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -79,7 +80,7 @@ func accessFor(t testing.TB, with forward.Credentials, edit func(*accesscontrol.
 	if err != nil {
 		t.Fatal(err)
 	}
-	grant := &accesscontrol.Grant{Cluster: &forward.Cluster{Name: "test"}, Credential: "withheld", Credentials: with, Policy: all, PolicyName: "all"}
+	grant := &accesscontrol.Grant{Cluster: testdaemon.NewCluster(nil), Credential: "withheld", Credentials: with, Policy: all, PolicyName: "all"}
 	a := &accesscontrol.Access{
 		Directory: directory,
 		Clients: map[string]*accesscontrol.Client{"alice": {

@@ -67,7 +67,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 		l.deny(w, r, admin.DeniedMethod, localreply.Form(w.Header(), r))
 		return nil
 	}
-	l.Cluster.Arrive(r.Context())
+	l.Cluster.Health.Arrive(r.Context())
 	api, gateway := l.apiPath(decoded)
 	if l.rejectsBehindGateway(decoded, api, gateway, forward.UpgradeProtocol(r) != "") {
 		l.forbid(w, r, filter.Path)

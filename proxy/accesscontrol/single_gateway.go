@@ -17,10 +17,7 @@ func (l *Listener) apiPath(decoded string) (path string, gateway bool) {
 	if l.AppendServerPath || strings.HasPrefix(decoded, "/api/v1/") || strings.HasPrefix(decoded, "/apis/") {
 		return decoded, false
 	}
-	base := ""
-	if f := l.Cluster.ServerPath; f != nil {
-		base = strings.TrimRight(f(), "/")
-	}
+	base := strings.TrimRight(l.Cluster.Upstreams.Endpoint().URL.Path, "/")
 	if rest, ok := strings.CutPrefix(decoded, base); ok && base != "" && strings.HasPrefix(rest, "/") {
 		return rest, true
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
-	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 func TestWhichOpenRequestsTheDefaultFilterEnds(t *testing.T) {
@@ -23,7 +22,7 @@ func TestWhichOpenRequestsTheDefaultFilterEnds(t *testing.T) {
 		"a log continues":                {"log", "GET", pod + "/log", false},
 		"a write that was sent finishes": {"", "POST", pod + "/exec", false},
 	} {
-		l := &Listener{Registry: new(Registry), Cluster: new(forward.Cluster), Filter: defaults}
+		l := &Listener{Registry: new(Registry), Cluster: clusterNamed(""), Filter: defaults}
 		f := new(flight.Flight[*Caller])
 		f.Request = flight.Request[*Caller]{Kind: test.kind, Method: test.method, Path: test.path, Host: "localhost"}
 		l.Registry.Add(f)

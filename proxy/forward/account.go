@@ -2,6 +2,7 @@ package forward
 
 import (
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -45,7 +46,7 @@ func (a Account) breakerOutcome(u *upstream.Upstream, o outcome) balancer.Outcom
 // requests of other clients. Call it before breakerOutcome, which records the failure.
 func (a Account) deferToProbe(u *upstream.Upstream, o outcome) outcome {
 	if (o == outcomeReset || o == outcomeTimeout) && a.Client != nil && u.FailedLast(*a.Client) {
-		o.observe = ObserveSuspect
+		o.observe = health.RequestFailed
 	}
 	return o
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -107,7 +108,7 @@ func TestARequestForABackendIsRetriedWhileItsAPIServerRestarts(t *testing.T) {
 		if got, reason, _ := decideRetry(in, retryHistory{}); got != c.want {
 			t.Errorf("%s: action %d (%s), want %d", name, got, reason, c.want)
 		}
-		if o.observe == ObserveShuttingDown {
+		if o.observe == health.ShuttingDown {
 			t.Errorf("%s: the server is marked as shutting down without a probe", name)
 		}
 	}

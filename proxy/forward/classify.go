@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// recordOutcome classifies the current attempt, and reports the outcome to the hooks and the tracer.
+// recordOutcome classifies the current attempt, and reports the outcome to the cluster and the tracer.
 func (x *exchange) recordOutcome() {
 	if x.attempt.err != nil {
 		x.attempt.outcome = x.deadlineOf(x.attempt.sent).ignoreClientTimeout(classifyError(x.attempt.ctx, x.attempt.err))
@@ -25,14 +26,14 @@ func (x *exchange) recordOutcome() {
 	}
 	u := x.attempt.Value()
 	if o := x.attempt.outcome; o != outcomeSharedWatch {
-		if o.observe == ObservePass && !x.neededEtcd(x.attempt.resp) {
-			o.observe = ObserveAlive
+		if o.observe == health.Pass && !x.neededEtcd(x.attempt.resp) {
+			o.observe = health.Alive
 		}
 		x.Cluster.attempted(u, x.Account.deferToProbe(u, o), x.attempt.err, x.attempt.latency)
 	}
 	transientError := x.attempt.resp != nil && Transient(x.attempt.resp.StatusCode)
 	if x.attempt.outcome.lostResponse() || transientError {
-		x.Cluster.failed(x.attempt.ID())
+		x.Cluster.Health.Failed(x.attempt.ID())
 	}
 	x.trace(&x.attempt, x.attempt.outcome, x.attempt.resp)
 }
@@ -74,7 +75,7 @@ func (x *exchange) classifyResponse(resp *http.Response) outcome {
 			return outcomeStarting
 		}
 		if x.attempt.fallback {
-			if _, starting := x.Cluster.probe(x.attempt.ctx, x.attempt.ID()); starting {
+			if _, starting := x.Cluster.Probes.Probe(x.attempt.ctx, x.attempt.ID()); starting {
 				return outcomeStarting
 			}
 		}

@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestALongerTimeoutOfTheClientsCounts(t *testing.T) {
 	const path = "/api/v1/pods"
-	cluster := &Cluster{Groups: apigroups.New()}
+	cluster := NewCluster("", nil, new(fakecluster.Owner))
+	cluster.Groups = apigroups.New()
 	u := upstream.New(upstream.Options{URL: &url.URL{Scheme: "http", Host: "api.test"}})
 	for query, want := range map[string]time.Duration{ // 0: the usual limit
 		"":                       0,

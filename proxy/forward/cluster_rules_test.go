@@ -62,7 +62,7 @@ func TestAStreamIsReopenedOnlyAtItsCluster(t *testing.T) {
 func TestAClusterThatAReloadHasReplacedGetsNoRetry(t *testing.T) {
 	withScriptedCluster(t, "a lost read", 2, func(t *testing.T, c *scriptedCluster) {
 		replaced := &flight.EndedError{Reason: flight.CloseReload, Message: "the cluster was replaced"}
-		c.Hooks.Retry = func(string) { c.Retire(replaced) }
+		c.owner.OnRetried = func() { c.Retire(replaced) }
 		r := c.request("GET "+podPath, "")
 		if got := c.serve(r, closesConnection); len(got) != 1 || !errors.Is(r.Result.Err(), replaced) {
 			t.Errorf("sent %d times, with the error %v", len(got), r.Result.Err())

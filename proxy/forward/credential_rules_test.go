@@ -90,7 +90,7 @@ func TestWatchesAreIdenticalOnlyWithTheSameClientCertificate(t *testing.T) {
 	ann := leaseWithCertificate(t)
 	for name, second := range map[string]*auth.Lease{"the same one": ann, "another one": leaseWithCertificate(t)} {
 		withScriptedCluster(t, name, 2, func(t *testing.T, c *scriptedCluster) {
-			c.Share = func() stream.Sharing { return stream.ShareOn }
+			c.Configure(Settings{Streams: stream.Config{Share: stream.ShareOn}, Hedge: c.Settings().Hedge})
 			join := func(lease *auth.Lease, u *upstream.Upstream) (moved bool) {
 				x := &exchange{Request: c.request("GET /api/v1/pods?"+query, ""), out: outgoing{query: "?" + query}}
 				x.retry.Request = x.Request

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
@@ -32,10 +31,11 @@ func (s *served) Aggregated(string, string) bool             { return false }
 func TestPanicLeavesNothingBehind(t *testing.T) {
 	var registry accesscontrol.Registry
 	s := &served{}
+	c := testdaemon.NewCluster(balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{}))
+	c.Credentials = nil // a nil dereference
+	c.Groups = s
 	h := proxy.NewHandler(proxy.Options{
-		// no Credentials: a nil dereference
-		Cluster: &forward.Cluster{Pool: balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(),
-			balancer.Options{}), Groups: s},
+		Cluster:  c,
 		Registry: &registry, Recorder: s, APIPrefix: "/",
 	})
 	func() {
@@ -57,7 +57,7 @@ func TestPanicBeforeAnAttemptFreesTheUpstream(t *testing.T) {
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: "a"}}) // no Value: a nil dereference
 	h := proxy.NewHandler(proxy.Options{
-		Cluster:  &forward.Cluster{Pool: pool, Credentials: testdaemon.Anonymous{}, Groups: apigroups.New()},
+		Cluster:  testdaemon.NewCluster(pool),
 		Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
 	})
 	func() {

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // ErrNoUpstream is the cause of a failure for which no upstream could be tried.
@@ -24,12 +25,12 @@ func (x *exchange) finalFailure() *Failure {
 	var refused *Failure
 	switch {
 	case x.retry.rejectedBySecondary(&x.attempt): // 503, after which clients retry a read
-		refused = &Failure{Answer: x.Cluster.noUpstream(errRejectedBySecondary.Error()), Cause: errRejectedBySecondary}
+		refused = &Failure{Answer: noUpstream(x.Cluster.Upstreams.Outage(), errRejectedBySecondary.Error()), Cause: errRejectedBySecondary}
 	case o == outcomeUnauthorized:
 		refused = x.Sender.RefusedCredential()
 	case err == nil:
 		if sender := x.deniedImpersonator(x.attempt.resp); sender != nil {
-			x.Cluster.failed(x.attempt.ID()) // a server whose authorizer is broken forbids every impersonation
+			x.Cluster.Health.Failed(x.attempt.ID()) // a server whose authorizer is broken forbids every impersonation
 			refused = sender.ForbiddenImpersonation(peekBody(x.attempt.resp))
 		}
 	}
@@ -89,12 +90,20 @@ func (x *exchange) noUpstreamFailure() *Failure {
 // After Retry-After, kubectl retries ten times before it prints anything. That is long enough for a
 // single server to restart. In any other outage it only delays the error, so the header is omitted.
 func (c *Cluster) unavailable(cause error) *Failure {
-	states, _, retry := c.outlook(cause)
-	a := c.noUpstream(unavailableMessage(cause, states))
-	if !retry || neterr.IsTimeout(cause) || neterr.IsCertificate(cause) || errors.As(cause, new(*net.DNSError)) {
+	outage := c.outage(cause)
+	a := noUpstream(outage, unavailableMessage(cause, outage.States))
+	if !outage.Retry || neterr.IsTimeout(cause) || neterr.IsCertificate(cause) || errors.As(cause, new(*net.DNSError)) {
 		a.RetryAfter = 0
 	}
 	return &Failure{Answer: a, Cause: cause}
+}
+
+// noUpstream returns the response to a request for which no upstream can be used.
+func noUpstream(o upstream.Outage, detail string) localreply.Status {
+	if o.Hosts {
+		return localreply.NoHost(detail)
+	}
+	return localreply.NoUpstream(detail)
 }
 
 // unavailableMessage joins a request's own error and the upstreams' health states, which may be older.

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestRetryAfterIsLeftOutWhereWaitingCannotHelp(t *testing.T) {
@@ -27,8 +29,7 @@ func TestRetryAfterIsLeftOutWhereWaitingCannotHelp(t *testing.T) {
 			"lookup a: no such host; " + down},
 		"a wrong certificate": {x509.UnknownAuthorityError{}, foreign, false, 0, foreign},
 	} {
-		cluster := &Cluster{Pool: poolOf(),
-			Hooks: Hooks{Outlook: func() (string, bool, bool) { return c.states, false, !c.longOutage }}}
+		cluster := NewCluster("", poolOf(), &fakecluster.Owner{Explained: &upstream.Outage{States: c.states, Retry: !c.longOutage}})
 		got := cluster.unavailable(&httpclient.Error{Phase: httpclient.PhaseDial, Addr: "a:443", Err: c.cause}).Answer
 		if got.RetryAfter != c.retry || !strings.HasSuffix(got.Message, "can be used: "+c.want) {
 			t.Errorf("%s: %q with Retry-After %d, want %q with %d", name, got.Message, got.RetryAfter, c.want, c.retry)
@@ -37,8 +38,7 @@ func TestRetryAfterIsLeftOutWhereWaitingCannotHelp(t *testing.T) {
 }
 
 func TestAnOutageOfHostsDoesNotCallThemAPIServers(t *testing.T) {
-	cluster := &Cluster{Pool: poolOf()}
-	SetNamesHosts(cluster, func() bool { return true })
+	cluster := NewCluster("", poolOf(), &fakecluster.Owner{Explained: &upstream.Outage{Hosts: true}})
 	const want = "no kuberelay host of the cluster can be used: all are down"
 	if got := cluster.unavailable(ErrNoUpstream).Answer.Message; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -6,18 +6,19 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestTheFallbackHonoursRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := &upstream.Upstream{ID: "a"}
-		c := &Cluster{Pool: poolOf(u), Hooks: Hooks{LastTry: func([]string) *upstream.Upstream { return u }}}
+		c := NewCluster("", poolOf(u), &fakecluster.Owner{OnFallback: func([]string) *upstream.Upstream { return u }})
 		defer c.Pool.Set(nil)
 		c.Pool.SetClass(u.ID, balancer.Down)
 		expect := func(what string, r balancer.Request, want bool) {
 			t.Helper()
-			if _, got := c.LastTry(r); got != want {
+			if _, got := c.Fallback(r); got != want {
 				t.Errorf("%s goes to the fallback: %t, want %t", what, got, want)
 			}
 		}

@@ -149,7 +149,7 @@ func (x *exchange) resetRetries(since time.Time, avoid []string) {
 }
 
 // choose makes next an upstream that can be used now. It waits for one if next is empty, and picks again if
-// a hook asks for that.
+// the request has waited for a probe.
 func (x *exchange) choose(next *choice) *Failure {
 	for {
 		if !next.ok {
@@ -169,14 +169,10 @@ func (x *exchange) choose(next *choice) *Failure {
 	}
 }
 
-// use tells the cluster that the request is about to use an upstream, and reports whether a hook has waited.
+// use tells the cluster that the request is about to use an upstream, and reports whether it has waited for a probe.
 func (x *exchange) use(id string) (waited bool) {
-	ctx := x.HTTP.Context()
-	if use := x.Cluster.Hooks.Use; use != nil && use(ctx, id, !x.safe()) {
-		return true
-	}
-	await := x.Cluster.probes.AwaitBeforeSession
-	return x.Protocol != "" && await != nil && await(ctx, id)
+	x.Cluster.Health.Use(id)
+	return x.Protocol != "" && x.Cluster.Probes.AwaitBeforeSession(x.HTTP.Context(), id)
 }
 
 // authorize obtains the credential for an attempt at u. It returns false without a failure if the credential may

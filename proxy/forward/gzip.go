@@ -44,12 +44,8 @@ func (r *Request) addsGzip() bool {
 	if r.HTTP.Header["Accept-Encoding"] != nil || r.HTTP.Header["Range"] != nil {
 		return false
 	}
-	return r.Cluster.compresses != nil && r.Cluster.compresses()
+	return !r.Cluster.Upstreams.Endpoint().DisableCompression
 }
-
-// SetCompresses gives c a function that reports whether kuberelay may ask for compression on its own. Without it,
-// it never does. Call it before the first request.
-func SetCompresses(c *Cluster, compresses func() bool) { c.compresses = compresses }
 
 // decompressing is a transport that decompresses watches, because a shared watch counts the bytes of
 // events.

@@ -68,7 +68,7 @@ func (r *Request) hedgeDelays() (all *sharedDelay, own *hedge.Delay) {
 		lists = &l.lists
 	}
 	switch {
-	case !r.isConsistentRead() || !r.Body.empty() || r.Cluster.Hedge == nil:
+	case !r.isConsistentRead() || !r.Body.empty():
 		return nil, nil
 	case r.Target.Verb != "list":
 		return &r.Cluster.gets, gets
@@ -85,7 +85,7 @@ func (r *Request) hedgeAfter(sent time.Time) time.Duration {
 	if all == nil {
 		return 0
 	}
-	switch after := r.Cluster.Hedge().After; after {
+	switch after := r.Cluster.Settings().Hedge.After; after {
 	case hedge.Off:
 		return 0
 	case hedge.Auto:
@@ -103,9 +103,9 @@ func (x *exchange) pickHedge() (c choice) {
 	c.Attempt, c.ok = x.Cluster.Pool.Hedge(balancer.Request{
 		Kind: x.Kind, Claim: x.Account.Claim,
 		Tried: append(x.retry.avoid.ids(bySteering), x.attempt.ID()),
-	}, x.Cluster.Hedge().Budget)
+	}, x.Cluster.Settings().Hedge.Budget)
 	if !c.ok {
-		x.Cluster.hedged(hedgeDenied)
+		x.Cluster.Recorder.Hedged(hedgeDenied)
 		return choice{}
 	}
 	if !x.sameLeaseAt(c.Value()) || x.Permit.Check() != nil {
@@ -194,10 +194,10 @@ func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, s
 		loser = first
 		result = hedgeWon
 	}
-	x.Cluster.hedged(result)
+	x.Cluster.Recorder.Hedged(result)
 	if won && !same {
 		x.retry.setPrimary(first.ID())
-		x.Cluster.failed(first.ID())
+		x.Cluster.Health.Failed(first.ID())
 	}
 	if !same && !won && (!second.call.Ended() || !second.usable()) {
 		// A loser with a usable response remains available for a retry.

@@ -44,7 +44,9 @@ func TestAWriteWaitsForTheServerThatLostItsClientsHedge(t *testing.T) {
 						io.WriteString(conn, "HTTP/1.1 204 No Content\r\nConnection: close\r\nServer: "+address+"\r\n\r\n")
 					}), nil
 				}, first, second)
-				c.Hedge = func() hedge.Config { return hedge.Config{After: hedge.After(hedgeAfter), Budget: 1} }
+				testdaemon.Configure(c, func(s *forward.Settings) {
+					s.Hedge = hedge.Config{After: hedge.After(hedgeAfter), Budget: 1}
+				})
 				send := func(client, method string) (server string) {
 					w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), method, "/api/v1/nodes/a", nil)
 					admitted := &testdaemon.Gates(c, &accesscontrol.Registry{}, unobserved{}).Admit(w, r).Request

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -40,7 +41,9 @@ func TestALateReadDoesNotWaitForACredential(t *testing.T) {
 		const path = "/api/v1/nodes/a"
 		s := testdaemon.NewStreams(t, 1)
 		s.Cluster.Credentials = new(exhausted)
-		s.Cluster.Hedge = func() hedge.Config { return hedge.Config{After: hedge.After(20 * time.Millisecond), Budget: 1} }
+		testdaemon.Configure(s.Cluster, func(s *forward.Settings) {
+			s.Hedge = hedge.Config{After: hedge.After(20 * time.Millisecond), Budget: 1}
+		})
 		a, _ := s.Cluster.Pool.Pick(balancer.Request{})
 		first := a.Value()
 		a.Done()

@@ -97,7 +97,7 @@ func TestAFallbackByNameFollowsOneByAddress(t *testing.T) {
 		}), address, name)
 		members := removeMembers(c)
 		var fallbacks []string
-		c.Hooks.LastTry = func(tried []string) *upstream.Upstream {
+		testdaemon.Owner(c).OnFallback = func(tried []string) *upstream.Upstream {
 			for _, m := range members {
 				if !slices.Contains(tried, m.ID) {
 					fallbacks = append(fallbacks, m.ID)
@@ -125,7 +125,7 @@ func TestAHoldRestartsIfAServerBecameReadyDuringASlowDial(t *testing.T) {
 				}
 				return left >= 0
 			}), "a.test:80")
-			c.ReadyServers = func() []forward.ReadyServer { return make([]forward.ReadyServer, ready) }
+			testdaemon.Owner(c).Ready = make([]upstream.Ready, ready)
 			if code := getAs(t, c, "alice", "/api"); code != want {
 				t.Errorf("with %d READY servers: got %d, want %d", ready, code, want)
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -21,18 +22,18 @@ import (
 // The outcomes of responses that a host generates itself.
 var (
 	outcomeHostUnprocessed = outcome{
-		label: "unprocessed", breaker: balancer.Neutral, observe: ObserveSuspect, retry: retryAll, free: true,
+		label: "unprocessed", breaker: balancer.Neutral, observe: health.RequestFailed, retry: retryAll, free: true,
 	}
 	// The host has already held the request, because no other host was left. Holding it here too
 	// would double the wait.
 	outcomeHostHeld = outcome{
-		label: "unprocessed", breaker: balancer.Neutral, observe: ObserveSuspect, retry: retryAll, free: true,
+		label: "unprocessed", breaker: balancer.Neutral, observe: health.RequestFailed, retry: retryAll, free: true,
 		held: true,
 	}
 	// A host that is cut off fails all its requests at once. No retry budget is large enough for
 	// that, so these retries are free.
 	outcomeHostBadGateway = outcome{
-		label: "unavailable", breaker: balancer.Neutral, observe: ObserveSuspect, retry: retrySafe, free: true,
+		label: "unavailable", breaker: balancer.Neutral, observe: health.RequestFailed, retry: retrySafe, free: true,
 		failover: true,
 	}
 )
@@ -138,9 +139,7 @@ func (c *Cluster) Revoked() *flight.EndedError {
 	if all := c.Pool.Status(); len(all) == 1 && all[0].ID == id { // the only host can refuse the request itself
 		return nil
 	}
-	if f := c.Hooks.Observe; f != nil {
-		f(id, ObserveSuspect, nil) // a probe finds out when the revocation is lifted
-	}
+	c.Health.Observe(id, health.RequestFailed, nil) // a probe finds out when the revocation is lifted
 	return revokedBy(id)
 }
 

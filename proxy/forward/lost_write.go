@@ -72,7 +72,7 @@ func (w *Write) AwaitResponse() {
 	a.outcome = w.deadlineOf(a.sent).ignoreClientTimeout(classifyError(a.ctx, err))
 	w.Cluster.observe(a.Value(), a.outcome, err)
 	if a.outcome.lostResponse() {
-		w.Cluster.failed(a.ID())
+		w.Cluster.Health.Failed(a.ID())
 	}
 	w.dropResponse()
 	w.Failure = &Failure{Answer: localreply.BadGateway(err.Error()), Cause: err}
@@ -136,7 +136,7 @@ func (w *Write) BeginRetry() bool {
 		x.lostWrite.upstream = x.attempt.ID()
 	}
 	w.dropResponse()
-	x.Cluster.retried("lost_write")
+	x.Cluster.Recorder.Retried("lost_write")
 	return true
 }
 

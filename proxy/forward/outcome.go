@@ -11,27 +11,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/target"
-)
-
-// Observation is what an attempt shows about its upstream's health.
-type Observation uint8
-
-// The values of [Observation].
-const (
-	ObserveNothing      Observation = iota
-	ObservePass                     // the upstream responded
-	ObserveRefused                  // the connection was refused, or there is no route
-	ObserveReset                    // the connection was lost before a response
-	ObserveTimeout                  // no response in time
-	ObserveShuttingDown             // the upstream says that it is shutting down
-	ObserveCertificate              // the upstream's certificate does not verify
-	ObserveSuspect                  // a request failed, perhaps because of its client; only a probe can tell
-	ObserveAlive                    // the upstream responded, but could have done so without etcd
 )
 
 // retryScope says which requests may be retried after an outcome.
@@ -47,38 +32,38 @@ const (
 // outcome is the classified result of an attempt. It says what that result means for the circuit
 // breaker, the health checks and [decideRetry]. Outcomes are compared by value.
 type outcome struct {
-	label      string           // label of kuberelay_upstream_requests_total
-	breaker    balancer.Outcome // what the circuit breaker counts
-	observe    Observation      // what is reported to the health checks
-	retry      retryScope       // which requests may be retried
-	free       bool             // the retry counts neither against retry.maxAttempts nor against the budget
-	once       bool             // at most one retry, however many upstreams are left
-	failover   bool             // the upstream is unusable, so the limits on time and attempts do not apply
-	staysReady bool             // the upstream stays READY, so a client that is bound to it does not move
-	held       bool             // the upstream has already held the request, so it is not held again
+	label      string            // label of kuberelay_upstream_requests_total
+	breaker    balancer.Outcome  // what the circuit breaker counts
+	observe    health.ResultKind // what is reported to the health checks; zero for nothing
+	retry      retryScope        // which requests may be retried
+	free       bool              // the retry counts neither against retry.maxAttempts nor against the budget
+	once       bool              // at most one retry, however many upstreams are left
+	failover   bool              // the upstream is unusable, so the limits on time and attempts do not apply
+	staysReady bool              // the upstream stays READY, so a client that is bound to it does not move
+	held       bool              // the upstream has already held the request, so it is not held again
 }
 
 // The outcomes of an attempt with a response.
 var (
 	// Any status below 500 that has no outcome of its own.
-	outcomeOK = outcome{label: "success", breaker: balancer.Success, observe: ObservePass}
+	outcomeOK = outcome{label: "success", breaker: balancer.Success, observe: health.Pass}
 	// The API server has refused kuberelay's credential.
-	outcomeUnauthorized = outcome{label: "unauthorized", breaker: balancer.Success, observe: ObservePass}
+	outcomeUnauthorized = outcome{label: "unauthorized", breaker: balancer.Success, observe: health.Pass}
 	// A 429 that has no outcome of its own.
-	outcomeThrottled = outcome{label: "throttled", breaker: balancer.Success, observe: ObservePass}
+	outcomeThrottled = outcome{label: "throttled", breaker: balancer.Success, observe: health.Pass}
 	// A 5xx that was caused by the request, or by a server behind the API server.
 	outcomeServerError = outcome{label: "server_error", breaker: balancer.Neutral}
 	// A 502, 503 or 504 of the API server itself.
 	outcomeUnavailable = outcome{label: "unavailable", breaker: balancer.Failure, retry: retryReads, staysReady: true}
 	// The API server is shutting down, and has not processed the request.
 	outcomeShuttingDown = outcome{
-		label: "shutting_down", breaker: balancer.Neutral, observe: ObserveShuttingDown, retry: retryAll,
+		label: "shutting_down", breaker: balancer.Neutral, observe: health.ShuttingDown, retry: retryAll,
 		free: true,
 	}
 	// The same, unless a backend has sent the response. Neither has processed the request, but only a probe
 	// can tell which it was.
 	outcomeUnconfirmedRestart = outcome{
-		label: "shutting_down", breaker: balancer.Neutral, observe: ObserveSuspect, retry: retryAll, free: true,
+		label: "shutting_down", breaker: balancer.Neutral, observe: health.RequestFailed, retry: retryAll, free: true,
 	}
 	// Either the API server or an aggregated API server is shutting down. The request gets a single
 	// retry, which may reach another replica, and nothing is reported to the health checks.
@@ -99,13 +84,13 @@ var (
 var (
 	// The dial or the TLS handshake failed.
 	outcomeConnectFailure = outcome{
-		label: "connect", breaker: balancer.Failure, observe: ObserveRefused, retry: retryAll, free: true,
+		label: "connect", breaker: balancer.Failure, observe: health.Refused, retry: retryAll, free: true,
 	}
 	outcomeDialTimeout = outcome{
-		label: "connect", breaker: balancer.Failure, observe: ObserveTimeout, retry: retryAll, free: true,
+		label: "connect", breaker: balancer.Failure, observe: health.Timeout, retry: retryAll, free: true,
 	}
 	outcomeCertificate = outcome{
-		label: "certificate", breaker: balancer.Neutral, observe: ObserveCertificate, retry: retryAll, free: true,
+		label: "certificate", breaker: balancer.Neutral, observe: health.Certificate, retry: retryAll, free: true,
 	}
 	// This host has run out of file descriptors, ports or buffers.
 	outcomeLocalError = outcome{label: "connect", breaker: balancer.Neutral, retry: retryAll, staysReady: true}
@@ -116,13 +101,13 @@ var (
 	// A reused connection was closed without a response, perhaps because it had been idle.
 	outcomeStaleConn = outcome{label: "stale", breaker: balancer.Neutral, retry: retrySafe, free: true, staysReady: true}
 	// The connection broke after the request was sent.
-	outcomeReset = outcome{label: "reset", breaker: balancer.Failure, observe: ObserveReset, retry: retrySafe}
+	outcomeReset = outcome{label: "reset", breaker: balancer.Failure, observe: health.Reset, retry: retrySafe}
 	// The connection broke after the client's own ?timeout=: see client_timeout.go.
-	outcomeClientTimeout = outcome{label: "reset", breaker: balancer.Neutral, observe: ObserveSuspect}
+	outcomeClientTimeout = outcome{label: "reset", breaker: balancer.Neutral, observe: health.RequestFailed}
 	// The response to another request arrived, so the connection was closed.
 	outcomeMismatched = outcome{label: "mismatched", breaker: balancer.Failure, retry: retrySafe}
 	// The response headers did not arrive in time.
-	outcomeTimeout = outcome{label: "timeout", breaker: balancer.Failure, observe: ObserveTimeout}
+	outcomeTimeout = outcome{label: "timeout", breaker: balancer.Failure, observe: health.Timeout}
 	// kuberelay cancelled the attempt, because the upstream is unresponsive or DOWN.
 	outcomeAbandoned = outcome{label: "timeout", breaker: balancer.Failure, retry: retrySafe, free: true, failover: true}
 	// The same, before any of the request was written.

@@ -66,16 +66,9 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 	return got.Body, got.Status, err
 }
 
-// SetRefusesOwn tells the cluster how to find out that a READY server refuses the cluster's own credential, and is
-// probed without it. Call it before the first request.
-func SetRefusesOwn(c *Cluster, refuses func(upstream string) bool) { c.refusesOwn = refuses }
-
 // mayAcceptOwn reports whether some READY server may accept the cluster's own credential.
 func (c *Cluster) mayAcceptOwn() bool {
-	if c.ReadyServers == nil {
-		return true
-	}
-	return slices.ContainsFunc(c.ReadyServers(), func(s ReadyServer) bool { return c.refusesOwn == nil || !c.refusesOwn(s.ID) })
+	return slices.ContainsFunc(c.Upstreams.ReadyServers(), func(s upstream.Ready) bool { return !c.Upstreams.RefusesOwnCredential(s.ID) })
 }
 
 // Post sends a JSON body to a path of the cluster with a configured credential. The request goes to
@@ -203,7 +196,7 @@ func (c *Cluster) pickForCall(q Call, tried []string) (next choice) {
 		}
 	}
 	if next.Attempt, next.ok = c.Pool.Pick(q.balancerRequest(tried)); !next.ok {
-		next.Attempt, next.ok = c.LastTry(q.balancerRequest(tried))
+		next.Attempt, next.ok = c.Fallback(q.balancerRequest(tried))
 	} else if slices.Contains(q.refusing, next.ID()) {
 		if other := c.pickAlternative(next.ID(), q.balancerRequest(slices.Concat(tried, q.refusing))); other.ok {
 			next.release()
@@ -244,7 +237,7 @@ func (c *Cluster) callAt(
 	}
 	resp, err := conns.Do(ctx, &request)
 	if errors.Is(err, httpclient.ErrMismatched) {
-		c.mismatched(u)
+		c.Recorder.Mismatched(u.ID)
 	}
 	if err != nil {
 		return none, err

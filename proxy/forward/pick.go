@@ -70,11 +70,8 @@ func (s *retryState) hold() choice {
 	if c := s.pickFallback(); c.ok {
 		return c
 	}
-	if f := s.Cluster.Hooks.NoUpstream; f != nil {
-		f()
-	}
-	_, wait, _ := s.Cluster.outlook(nil)
-	worthWaiting := wait || s.followsLostWrite()
+	s.Cluster.Health.NoUpstream()
+	worthWaiting := s.Cluster.outage(nil).Wait || s.followsLostWrite()
 	if !worthWaiting || s.downstreamAttempt().Others {
 		return choice{}
 	}
@@ -135,7 +132,7 @@ func (s *retryState) pickFallback() (c choice) {
 	if s.downstreamAttempt().Others {
 		return c
 	}
-	if c.Attempt, c.ok = s.Cluster.LastTry(s.balancerRequest(byFallback)); c.ok {
+	if c.Attempt, c.ok = s.Cluster.Fallback(s.balancerRequest(byFallback)); c.ok {
 		c.fallback = true
 		s.avoid.add(wasFallback, c.ID())
 	}

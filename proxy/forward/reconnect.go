@@ -27,10 +27,10 @@ const (
 // a pod or a service may not, except for logs, because the effect of a second GET there is unknown.
 func (r *Request) mayReconnect() bool {
 	reachesBackend := r.Target.ReachesBeyond() && r.Target.Subresource != "log"
-	if !r.isGetOrHead() || !r.Body.empty() || reachesBackend || r.Cluster.Hedge == nil {
+	if !r.isGetOrHead() || !r.Body.empty() || reachesBackend {
 		return false
 	}
-	c := r.Cluster.Hedge()
+	c := r.Cluster.Settings().Hedge
 	return c.After != hedge.Off && c.Budget > 0
 }
 

@@ -101,24 +101,20 @@ func (x *exchange) retryKubeconfigsCredential(from string) (next choice, more bo
 	}
 	pick := func() (done bool) {
 		// Another host may not have heard of a revocation yet. The first probes may only just have found hosts.
-		if c.Hosts.Any() || c.viaHosts != nil && c.viaHosts() {
+		if c.Hosts.Any() || c.Upstreams.HasHosts() {
 			return true
 		}
 		r := x.retry.balancerRequest(byBalancer)
 		r.AnyVersion = true // the version of a server that refuses the credential may be unknown
 		for _, id := range c.alternatives(from, r) {
-			if c.refusesOwn != nil && c.refusesOwn(id) {
+			if c.Upstreams.RefusesOwnCredential(id) {
 				r.Tried = append(slices.Clip(r.Tried), id)
 			}
 		}
 		next = c.pickAlternative(from, r)
 		return next.ok
 	}
-	if c.probes.AwaitFirst == nil {
-		pick()
-	} else {
-		c.probes.AwaitFirst(x.HTTP.Context(), x.attempt.latency, pick)
-	}
+	c.Probes.AwaitFirstProbes(x.HTTP.Context(), x.attempt.latency, pick)
 	if next.ok {
 		x.discardForRetry(outcomeUnauthorized.label)
 	}
@@ -127,7 +123,7 @@ func (x *exchange) retryKubeconfigsCredential(from string) (next choice, more bo
 
 // moveWithCredential moves the client from a server that refuses its credential.
 func (r *Request) moveWithCredential(from, to string) {
-	if r.sticky() && !r.responseBegun && r.Cluster.steering.AllowMove(r.Account.Key) {
+	if r.sticky() && !r.responseBegun && r.Cluster.Steering.AllowMove(r.Account.Key) {
 		refusal := steering.ServerError{
 			Code: http.StatusUnauthorized, Message: "the server refuses a credential that another accepts",
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 const (
@@ -97,8 +98,8 @@ func TestOnlyASafeRequestMayLeaveAnUnresponsiveServer(t *testing.T) {
 // Clients take a 503 to mean that nothing was processed.
 func TestARequestThatMayHaveBeenProcessedGets502IfNoServerIsLeft(t *testing.T) {
 	withScriptedCluster(t, "a lost read", 1, func(t *testing.T, c *scriptedCluster) {
-		c.Hooks.Outlook = func() (why string, wait, retry bool) { return "", false, true }
-		c.Hooks.Retry = func(string) { c.Pool.Set(nil) }
+		c.owner.Explained = &upstream.Outage{Retry: true}
+		c.owner.OnRetried = func() { c.Pool.Set(nil) }
 		r := c.request("GET "+podPath, "")
 		if got := c.serve(r, closesConnection); len(got) != 1 || r.Result.Code != http.StatusBadGateway {
 			t.Errorf("sent %d times with the result %d, want once and 502", len(got), r.Result.Code)

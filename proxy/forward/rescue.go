@@ -53,7 +53,7 @@ func (x *exchange) rescueOnce() *Failure {
 	}
 	s.retries++
 	s.repeats++
-	x.Cluster.retried(outcomeServerError.label)
+	x.Cluster.Recorder.Retried(outcomeServerError.label)
 	x.Debug("failed read goes to another API server", zap.String("upstream", x.attempt.ID()))
 
 	unused := x.attempt
@@ -102,11 +102,7 @@ func (x *exchange) awaitAlternative() choice {
 	id := x.attempt.ID()
 	// The first probe may show that the upstream is a host.
 	for x.retry.hasAttemptsLeft(x.maxRetries(), false) && ctx.Err() == nil && !x.Cluster.Hosts.Is(id) {
-		var until time.Time
-		var changed <-chan struct{}
-		if starting := x.Cluster.steeringHooks.Starting; starting != nil {
-			until, changed = starting(id)
-		}
+		until, changed := x.Cluster.Probes.Starting(id)
 		if c := x.retry.pickAlternative(id); c.ok || !time.Now().Before(until) {
 			return c
 		}
@@ -139,7 +135,7 @@ func (w *Write) RepeatAfterWebhookError() bool {
 		}
 		other.release() // the repeat is steered there
 		w.dropResponse()
-		x.Cluster.retried(outcomeServerError.label)
+		x.Cluster.Recorder.Retried(outcomeServerError.label)
 		w.Repeat(nil)
 		repeats++
 	}

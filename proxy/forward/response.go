@@ -56,7 +56,7 @@ func (r reply) serve() {
 	lost := r.respond()
 	if lost != nil {
 		r.trace(r.attempt, outcomeReset, nil)
-		r.Cluster.failed(r.attempt.ID())
+		r.Cluster.Health.Failed(r.attempt.ID())
 	}
 	if r.LongRunning { // already reported; the API server is often not the cause of its end
 		return

@@ -74,7 +74,7 @@ func (x *exchange) retryInput() retryInput {
 
 func (x *exchange) discardForRetry(reason string) {
 	x.discardAttempt()
-	x.Cluster.retried(reason)
+	x.Cluster.Recorder.Retried(reason)
 }
 
 func (r *Request) maxRetries() int { return r.Cluster.Pool.Config().Retry.MaxAttempts - 1 }
@@ -93,14 +93,14 @@ func (s *retryState) mayAbandon() bool {
 func (s *retryState) chargeRetry(a *attempt, firstReset bool) bool {
 	allowed := s.Cluster.Pool.Retry(a.outcome.free || s.followsLostWrite(), s.Account.Claim)
 	if !allowed && firstReset {
-		alive, _ := s.Cluster.probe(s.HTTP.Context(), a.ID())
+		alive, _ := s.Cluster.Probes.Probe(s.HTTP.Context(), a.ID())
 		allowed = !alive
 	}
 	if allowed && !a.outcome.free {
 		s.retries++
 	}
-	if f := s.Cluster.Hooks.BudgetExhausted; f != nil && !allowed {
-		f()
+	if !allowed {
+		s.Cluster.Recorder.BudgetExhausted()
 	}
 	return allowed
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -23,7 +24,7 @@ func TestASlowClusterDoesNotKeepARequestMoving(t *testing.T) {
 func TestAnUpgradeIsNeitherAReadNorSafe(t *testing.T) {
 	for protocol, upgrade := range map[string]bool{"": false, "websocket": true} {
 		x := &exchange{Request: &Request{
-			Cluster: &Cluster{Pool: poolOf(&upstream.Upstream{ID: "a"})}, Protocol: protocol,
+			Cluster: NewCluster("", poolOf(&upstream.Upstream{ID: "a"}), new(fakecluster.Owner)), Protocol: protocol,
 			HTTP: httptest.NewRequest(http.MethodGet, "/api/v1/namespaces/x/pods/p/exec", nil), LongRunning: true,
 		}}
 		x.retry.Request = x.Request

@@ -22,6 +22,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/target"
@@ -31,7 +32,8 @@ import (
 // scriptedCluster runs the retry loop against API servers in memory, under synctest. The n-th request that arrives
 // at any server gets the n-th reaction of the script, and later ones get 200.
 type scriptedCluster struct {
-	Cluster
+	*Cluster
+	owner    fakecluster.Owner
 	rules    fakeRules
 	listener Listener
 	servers  []*upstream.Upstream
@@ -79,7 +81,7 @@ func withScriptedCluster(t *testing.T, name string, servers int, test func(*test
 			for i := range servers {
 				c.addServer(t, fmt.Sprint("server-", i))
 			}
-			c.Pool = poolOf(c.servers...)
+			c.Cluster = NewCluster("", poolOf(c.servers...), &c.owner)
 			c.Groups = apigroups.New()
 			c.rules.lease = auth.CallerLease("first")
 			defer time.Sleep(time.Minute) // the losers of hedges outlive their requests
@@ -131,7 +133,9 @@ func (c *scriptedCluster) record(a arrival) serverReaction {
 
 // hedgeReads turns on hedges, and repeats over a new connection.
 func (c *scriptedCluster) hedgeReads() {
-	c.Hedge = func() hedge.Config { return hedge.Config{After: hedge.After(100 * time.Millisecond), Budget: 1} }
+	s := c.Settings()
+	s.Hedge = hedge.Config{After: hedge.After(100 * time.Millisecond), Budget: 1}
+	c.Configure(s)
 }
 
 // request returns an admitted request for a line such as "GET /api".
@@ -141,7 +145,7 @@ func (c *scriptedCluster) request(line, body string) *Request {
 	r := &Request{
 		Writer: httptest.NewRecorder(), HTTP: in, Start: time.Now(), AuditID: "id",
 		Path: in.URL.Path, EscapedPath: in.URL.Path, Target: target.Parse(method, in.URL.Path, in.URL.RawQuery),
-		Cluster: &c.Cluster, Listener: &c.listener,
+		Cluster: c.Cluster, Listener: &c.listener,
 	}
 	hooks := requestHooks{&c.rules, r}
 	r.Permit = hooks

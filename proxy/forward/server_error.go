@@ -41,7 +41,7 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	body := peekBody(resp) // it has arrived by now
 	switch {
 	case !failedAdmission(e) && fromEtcd.MatchString(e.Message):
-		x.Cluster.storageFailed(x.attempt.ID())
+		x.Cluster.Health.StorageFailed(x.attempt.ID())
 		return e, false
 	case !failedAdmission(e) && expired,
 		o == outcomeColdCache && !bytes.Contains(body, []byte("failed to list")), // the cache is only starting
@@ -63,12 +63,6 @@ func (a *attempt) readServerError() steering.ServerError {
 	a.serverError = newServerError(a.resp.StatusCode, peekBody(a.resp))
 	a.serverErrorRead = true
 	return a.serverError
-}
-
-func (c *Cluster) storageFailed(id string) {
-	if f := c.steeringHooks.StorageFailed; f != nil {
-		f(id)
-	}
 }
 
 // maxComparedPath bounds the size of a [steering.Request]. Valid names give paths of up to about 700 bytes.

@@ -40,7 +40,7 @@ func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 	// version, so that version does not identify a client's position. Watches of a new group are
 	// not shared either, because the group may turn out to be aggregated.
 	shareable := s.watch != nil && x.Target.Resource != "events" && c.Groups.Own(x.Target.Group, x.Target.Version)
-	if !shareable || !x.sharesHTTP2() || c.Share == nil || !c.Share().Applies(x.Account.Client == nil) {
+	if !shareable || !x.sharesHTTP2() || !c.Settings().Streams.Share.Applies(x.Account.Client == nil) {
 		s.leave()
 		return false
 	}

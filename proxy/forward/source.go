@@ -90,7 +90,7 @@ func (s *Source) Canceler() context.CancelCauseFunc { return s.x.attempt.cancel 
 func (s *Source) Drained() bool {
 	c := s.x.Cluster
 	a := s.x.attempt.Attempt
-	return c.Pool.DrainedSince(a) && (c.keepsStreams == nil || !c.keepsStreams(a.ID()))
+	return c.Pool.DrainedSince(a) && !c.Upstreams.KeepsStreams(a.ID())
 }
 
 // Accept reports the response to the circuit breaker. The caller has to close its body.
@@ -111,14 +111,14 @@ func (s *Source) WriteHeader(continued bool) bool {
 
 // SameCluster reports whether the request's cluster still leads to the API servers at which
 // the stream began.
-func (s *Source) SameCluster() bool { return s.x.Cluster.origin() == s.x.origin }
+func (s *Source) SameCluster() bool { return s.x.Cluster.Upstreams.Endpoint().Origin == s.x.origin }
 
 // Broken records that the upstream of the current attempt, if there is one, has aborted the
 // body.
 func (s *Source) Broken() {
 	if s.x.attempt.open {
 		s.x.trace(&s.x.attempt, outcomeReset, nil)
-		s.x.Cluster.failed(s.x.attempt.ID())
+		s.x.Cluster.Health.Failed(s.x.attempt.ID())
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
-	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func TestTheNextAPIServerIsAskedWithTheSameAuditID(t *testing.T) {
@@ -61,15 +61,16 @@ func TestOnlyACustomResourceIsListedAtTheOtherServers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var ready []forward.ReadyServer
+		var ready []upstream.Ready
 		for _, server := range s.Servers {
 			s.History.Serve(server, path)
 			member, _ := s.Cluster.Pool.PickMember(server.Addr, balancer.Request{})
-			ready = append(ready, forward.ReadyServer{Upstream: member.Value()})
+			ready = append(ready, upstream.Ready{Upstream: member.Value()})
 			member.Report(balancer.Neutral)
 			member.Done()
 		}
-		s.Cluster.Groups, s.Cluster.ReadyServers = groups, func() []forward.ReadyServer { return ready }
+		s.Cluster.Groups = groups
+		testdaemon.Owner(s.Cluster).Ready = ready
 
 		pods, things := s.Watch("&resourceVersion=100"), json.NewDecoder(s.Open(path+"?watch=1&resourceVersion=100"))
 		event := s.History.Happen("ADDED", "a")

@@ -3,7 +3,6 @@ package forward
 import (
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/proxy/steering"
@@ -11,37 +10,6 @@ import (
 )
 
 // This file connects the retry loop with package steering. server_error.go says which errors are compared.
-
-// SteeringHooks connect steering with the cluster's owner. Each may be nil.
-type SteeringHooks struct {
-	// SameServer reports whether two upstreams are known to lead to one API server.
-	SameServer func(a, b string) bool
-	// Starting returns until when a request may wait for servers that a new process is still finding and
-	// verifying, and a channel that is closed when that has progressed. The time is zero if there are none.
-	Starting func(except string) (until time.Time, changed <-chan struct{})
-	// Moved reports a move.
-	Moved func(Move)
-	// Failed reports a 5xx, a 429, a lost connection, a timeout or a lost hedge, whoever has caused it. It must
-	// not block.
-	Failed func(upstream string)
-	// StorageFailed reports that such a 5xx names an error of etcd. It must not block.
-	StorageFailed func(upstream string)
-}
-
-// Move says that a client has left a server that failed its request, for one that served it.
-type Move struct {
-	Client   string // empty if the listener does not tell clients apart
-	From, To string
-	Kind     string
-	Code     int
-	Message  string
-}
-
-// SetSteeringHooks must be called before the cluster's first request.
-func SetSteeringHooks(c *Cluster, h SteeringHooks) { c.steeringHooks = h }
-
-// SteeringTable returns what a cluster remembers of its servers' errors.
-func SteeringTable(c *Cluster) *steering.Table { return &c.steering }
 
 // steeringState is what one run of the retry loop remembers of server errors.
 type steeringState struct {
@@ -80,7 +48,7 @@ func (x *exchange) avoidFailures() {
 	r := x.steeringRequest()
 	avoid := &x.retry.avoid
 	avoid.forget(failedKind | failedScope)
-	for _, f := range x.Cluster.steering.Failed(r) {
+	for _, f := range x.Cluster.Steering.Failed(r) {
 		avoid.add(failedKind, f.Upstream)
 		if f.Scope == r.Scope {
 			avoid.add(failedScope, f.Upstream)
@@ -97,7 +65,7 @@ func (s *retryState) steer(c *choice) {
 			s.moveWithCredential(from, other.ID())
 		}
 	case s.avoid.has(from, failedRequest), // a resumed stream, or a repeated write
-		s.avoid.has(from, failedKind) && s.Cluster.steering.Steer(s.steeringRequest(), steering.Choice{
+		s.avoid.has(from, failedKind) && s.Cluster.Steering.Steer(s.steeringRequest(), steering.Choice{
 			Upstream: from, Write: !s.isRead(), CanRescue: !s.isRead() || s.Cluster.Pool.HasSpareRetry(s.Account.Claim),
 		}):
 		if other = s.pickAlternative(from); other.ok {
@@ -121,8 +89,7 @@ func (s *steeringState) setFirst(a balancer.Attempt[*upstream.Upstream], counted
 
 // alternatives returns the other API servers that could take an upstream's place, the best first.
 func (c *Cluster) alternatives(id string, r balancer.Request) []string {
-	same := c.steeringHooks.SameServer
-	return slices.DeleteFunc(c.Pool.Alternatives(id, r), func(other string) bool { return same != nil && same(id, other) })
+	return slices.DeleteFunc(c.Pool.Alternatives(id, r), func(other string) bool { return c.Upstreams.SameServer(id, other) })
 }
 
 // pickAlternative begins an attempt at the best of [Cluster.alternatives].
@@ -189,7 +156,7 @@ func (x *exchange) noteError(e steering.ServerError) {
 	if !x.isRead() && !failedAdmission(e) {
 		failure.Object = x.Path
 	}
-	compare := x.Cluster.steering.AddError(x.steeringRequest(), failure, x.Cluster.alternatives(a.ID(), others))
+	compare := x.Cluster.Steering.AddError(x.steeringRequest(), failure, x.Cluster.alternatives(a.ID(), others))
 	s.resend = compare && resendable && firstValue(a.resp.Header, "Retry-After") == ""
 	x.avoidFailures()
 }
@@ -248,5 +215,5 @@ func (x *exchange) noteResult(succeeded, refused bool) {
 	if s.compared {
 		r.First = s.first.ID()
 	}
-	x.applyActions(r, x.Cluster.steering.End(x.steeringRequest(), r))
+	x.applyActions(r, x.Cluster.Steering.End(x.steeringRequest(), r))
 }

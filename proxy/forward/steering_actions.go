@@ -32,7 +32,7 @@ func (x *exchange) countRescue(e steering.ServerError) {
 	if state, _ := pool.Breaker(first.ID()); state != balancer.BreakerOpen {
 		return
 	}
-	if marked := x.Cluster.steering.BreakerOpened(x.steeringRequest(), first.ID(), e); marked {
+	if marked := x.Cluster.Steering.BreakerOpened(x.steeringRequest(), first.ID(), e); marked {
 		x.avoidFailing(first.ID())
 	}
 }
@@ -42,7 +42,7 @@ func (x *exchange) countRescue(e steering.ServerError) {
 func (r *Request) avoidFailing(id string) {
 	if r.sticky() {
 		period := r.Cluster.Pool.Avoid(id, balancer.RepeatedErrors)
-		r.Cluster.steering.KeepMark(id, period)
+		r.Cluster.Steering.KeepMark(id, period)
 	}
 }
 
@@ -56,7 +56,8 @@ func (r *Request) move(from steering.Failure, to string) {
 			r.Cluster.Pool.Avoid(from.Upstream, balancer.ClientLeft)
 		}
 	}
-	if f := r.Cluster.steeringHooks.Moved; f != nil {
-		f(Move{r.Account.name(), from.Upstream, to, r.steeringRequest().Kind.String(), from.Err.Code, from.Err.Message})
-	}
+	r.Cluster.Recorder.Moved(steering.Move{
+		Client: r.Account.name(), From: from.Upstream, To: to,
+		Kind: r.steeringRequest().Kind.String(), Code: from.Err.Code, Message: from.Err.Message,
+	})
 }

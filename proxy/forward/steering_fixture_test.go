@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/proxy/steering"
 )
 
 // compared is a cluster on the simulated clock. Its servers are named by letters, and all clients begin at a.
@@ -26,7 +27,7 @@ type compared struct {
 	*forward.Cluster
 	t          *testing.T
 	claims     map[string]*balancer.Claim
-	moves      []forward.Move
+	moves      []steering.Move
 	with       forward.Credentials // nil for the cluster's own
 	afterWrite func(*forward.Write)
 
@@ -51,9 +52,7 @@ func compare(t *testing.T, servers string, test func(t *testing.T, c *compared))
 		members := removeMembers(c.Cluster)
 		members[0].Preferred = true
 		c.Pool.Set(members)
-		forward.SetSteeringHooks(c.Cluster, forward.SteeringHooks{
-			Moved: func(m forward.Move) { c.moves = append(c.moves, m) },
-		})
+		testdaemon.Owner(c.Cluster).OnMoved = func(m steering.Move) { c.moves = append(c.moves, m) }
 		test(t, c)
 		<-time.After(time.Minute) // for slow handlers
 		for _, m := range c.Pool.Status() {
@@ -153,7 +152,7 @@ func (c *compared) wantNamed(failing, open string) {
 	c.t.Helper()
 	var gotFailing, gotOpen string
 	for _, m := range c.Pool.Status() {
-		if _, ok := forward.SteeringTable(c.Cluster).FailingAt(m.ID); ok {
+		if _, ok := c.Cluster.Steering.FailingAt(m.ID); ok {
 			gotFailing += m.ID[:1]
 		}
 		if m.Breaker != balancer.BreakerClosed {

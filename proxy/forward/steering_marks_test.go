@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/steering"
 )
 
@@ -20,7 +19,7 @@ func TestAMarkNamesTheKindAndExpires(t *testing.T) {
 			Until: time.Now().Add(10 * time.Minute),
 		}
 		<-time.After(10*time.Minute - time.Second)
-		if got, _ := forward.SteeringTable(c.Cluster).FailingAt(upstreamID('a')); got != want {
+		if got, _ := c.Cluster.Steering.FailingAt(upstreamID('a')); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 		<-time.After(time.Second)

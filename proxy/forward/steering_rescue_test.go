@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 const (
@@ -177,7 +177,7 @@ func TestOnlyAnEqualServerIsCompared(t *testing.T) {
 			c.Pool.SetVersion(b, balancer.Version{Major: 1, Minor: 34})
 		},
 		"it is the same server": func(c *compared) {
-			forward.SetSteeringHooks(c.Cluster, forward.SteeringHooks{SameServer: func(_, _ string) bool { return true }})
+			testdaemon.Owner(c.Cluster).OneServer = true
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -209,7 +209,7 @@ func ofKind(n int) string { return fmt.Sprint(listWidgets, n) }
 
 func TestRescuesUseHalfOfTheRetryBudget(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
-		c.Hooks.BudgetExhausted = func() { t.Error("a skipped rescue counts as an exhausted budget") }
+		testdaemon.Owner(c.Cluster).OnBudgetExhausted = func() { t.Error("a skipped rescue counts as an exhausted budget") }
 		c.configure(func(c *balancer.Config) { c.Retry.Budget = 0 }) // leaves 30 retries, and 15 for a client
 		c.fail("a", noKey)
 		for i, want := range []int{8, 7, 0} {
@@ -247,9 +247,7 @@ func TestAFailedReadWaitsForAServerThatIsBeingVerified(t *testing.T) {
 	for verified, want := range map[time.Duration]string{400 * time.Millisecond: "ab200", 3 * time.Second: "a500"} {
 		compare(t, "ab", func(t *testing.T, c *compared) {
 			began, changed := time.Now(), make(chan struct{})
-			forward.SetSteeringHooks(c.Cluster, forward.SteeringHooks{
-				Starting: func(string) (time.Time, <-chan struct{}) { return began.Add(2 * time.Second), changed },
-			})
+			testdaemon.Owner(c.Cluster).OnStarting = func() (time.Time, <-chan struct{}) { return began.Add(2 * time.Second), changed }
 			c.Pool.SetClass(upstreamID('b'), balancer.Down)
 			time.AfterFunc(verified, func() {
 				c.Pool.SetClass(upstreamID('b'), balancer.Ready)

@@ -23,7 +23,7 @@ func TestARequestWithoutErrorsDoesNotAllocate(t *testing.T) {
 		Cluster: new(Cluster), Account: Account{Key: "ann"}, Sender: senderWith{credential: new(auth.Credential)},
 		Result: Result{Upstream: "b"}, Path: path, Target: target.Parse(http.MethodGet, path, ""),
 	}
-	table := &r.Cluster.steering
+	table := &r.Cluster.Steering
 	table.AddError(r.steeringRequest(), steering.Failure{Upstream: "a"}, nil)
 	x := &exchange{Request: r, attempt: attempt{outcome: outcomeOK, resp: &http.Response{StatusCode: http.StatusOK}}}
 	if n := testing.AllocsPerRun(100, func() {

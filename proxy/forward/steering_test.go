@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
@@ -125,7 +126,7 @@ func TestAnObjectThatFailsEverywhereMovesItsClientOnceIn10Minutes(t *testing.T) 
 
 func TestDeadPodsLeaveTheSteeringOfWritesOn(t *testing.T) {
 	compare(t, "abc", func(t *testing.T, c *compared) {
-		c.Hooks.BudgetExhausted = func() { t.Error("KuberelayRetryBudgetExhausted could fire") }
+		testdaemon.Owner(c.Cluster).OnBudgetExhausted = func() { t.Error("KuberelayRetryBudgetExhausted could fire") }
 		c.fail("abc", ifDead(fakeapi.Kubelet500(), works))
 		failed, attempts := 0, 0
 		for round := range 60 {
@@ -208,12 +209,14 @@ func TestAHedgeAvoidsAServerThatHasFailedItsKind(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
 		c.fail("a", fakeapi.Delay(3*time.Second, noKey))
 		c.want("ann", getSecret, "a500 b200")
-		c.Hedge = func() hedge.Config { return hedge.Config{After: hedge.After(100 * time.Millisecond), Budget: 1} }
+		testdaemon.Configure(c.Cluster, func(s *forward.Settings) {
+			s.Hedge = hedge.Config{After: hedge.After(100 * time.Millisecond), Budget: 1}
+		})
 		c.fail("b", fakeapi.Delay(time.Second, works))
 		c.want("ann", getSecret, "b200")
 		c.want("ann", "GET "+inWeb+"/pods/a", "ba200")
 		c.fail("a", nil)
-		forward.SteeringTable(c.Cluster).Repaired(upstreamID('a'))
+		c.Cluster.Steering.Repaired(upstreamID('a'))
 		<-time.After(time.Minute) // for the hedge budget
 		c.want("ann", getSecret, "ba200")
 	})

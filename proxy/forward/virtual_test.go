@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
@@ -84,9 +85,11 @@ func TestRetryAfterForARepeatPausesOnlyIfItIsTheAPIServers(t *testing.T) {
 			dial := func(context.Context, string, string) (net.Conn, error) { return pipeTo(serve), nil }
 			c := testdaemon.ClusterOf(t, dial, "a.test:80")
 			c.Groups.Learn("metrics.k8s.io", "v1")
-			c.Hedge = func() hedge.Config { return hedge.Config{After: hedge.Auto, Budget: 1} }
+			testdaemon.Configure(c, func(s *forward.Settings) {
+				s.Hedge = hedge.Config{After: hedge.Auto, Budget: 1}
+			})
 			repeated := false
-			c.Hooks.Hedged = func(result string) { repeated = repeated || result == "lost" }
+			testdaemon.Owner(c).OnHedged = func(result string) { repeated = repeated || result == "lost" }
 			getAs(t, c, "alice", "/api")
 			getAs(t, c, "alice", path)
 			if paused := c.Pool.PausedFor("a.test:80", nil); !repeated || paused != want {

@@ -37,13 +37,6 @@ const (
 	cacheTick = 500 * time.Millisecond
 )
 
-// ReadyServer is an API server that is READY.
-type ReadyServer struct {
-	*upstream.Upstream
-	// Restarts changes whenever the server may have restarted.
-	Restarts int
-}
-
 // watchCaches keeps the watch caches of watched custom resources running at a cluster's servers.
 // It has a goroutine only while there is such a watch. The zero value is ready.
 type watchCaches struct {
@@ -66,7 +59,7 @@ type cacheUser struct {
 // cacheList is the latest list of one resource at one server.
 type cacheList struct {
 	sent     time.Time
-	restarts int           // the server's ReadyServer.Restarts when the list was sent
+	restarts int           // the server's upstream.Ready.Restarts when the list was sent
 	backoff  time.Duration // 0 if the list succeeded
 }
 
@@ -81,7 +74,7 @@ func (l cacheList) due(restarts int) bool {
 var watchCacheGuard = guard.At("start of watch caches")
 
 // add registers an open watch, until the returned func is called.
-func (c *watchCaches) add(user *cacheUser, ready func() []ReadyServer) (remove func()) {
+func (c *watchCaches) add(user *cacheUser, ready func() []upstream.Ready) (remove func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.watches == nil {
@@ -114,7 +107,7 @@ func (c *watchCaches) remove(user *cacheUser) {
 }
 
 // run sends the lists that are due, one at a time, until ctx ends.
-func (c *watchCaches) run(ctx context.Context, ready func() []ReadyServer) {
+func (c *watchCaches) run(ctx context.Context, ready func() []upstream.Ready) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -136,7 +129,7 @@ func (c *watchCaches) run(ctx context.Context, ready func() []ReadyServer) {
 // next returns a watch whose resource has to be listed at a server, or nil if no list is due. It
 // takes an arbitrary watch of each resource, so that an identity that may not list is not tried for
 // ever.
-func (c *watchCaches) next(servers []ReadyServer) (*cacheUser, ReadyServer) {
+func (c *watchCaches) next(servers []upstream.Ready) (*cacheUser, upstream.Ready) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.lists, func(_ versionKey, l cacheList) bool { return time.Since(l.sent) > 2*cacheRenewal })
@@ -154,10 +147,10 @@ func (c *watchCaches) next(servers []ReadyServer) (*cacheUser, ReadyServer) {
 			break
 		}
 	}
-	return nil, ReadyServer{}
+	return nil, upstream.Ready{}
 }
 
-func (c *watchCaches) note(user *cacheUser, server ReadyServer, worked bool) {
+func (c *watchCaches) note(user *cacheUser, server upstream.Ready, worked bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := versionKey{server.ID, user.group, user.resource}
@@ -173,9 +166,9 @@ func (c *watchCaches) note(user *cacheUser, server ReadyServer, worked bool) {
 // this themselves.
 func (s *Source) KeepCaches() {
 	x := &s.x
-	if c := x.Cluster; c.ReadyServers != nil && !c.Hosts.Any() {
+	if c := x.Cluster; !c.Hosts.Any() {
 		user := &cacheUser{groupResource{x.Target.Group, x.Target.Resource}, x.attempt.ID(), x.newCacheList()}
-		s.releaseCaches = c.caches.add(user, c.ReadyServers)
+		s.releaseCaches = c.caches.add(user, c.Upstreams.ReadyServers)
 	}
 }
 

@@ -21,10 +21,10 @@ func TestListsThatStartWatchCachesAreBounded(t *testing.T) {
 			refusing bool
 			lists    = map[string]int{}
 		)
-		ready := func() []ReadyServer {
+		ready := func() []upstream.Ready {
 			mu.Lock()
 			defer mu.Unlock()
-			return []ReadyServer{{&upstream.Upstream{ID: "a"}, 0}, {&upstream.Upstream{ID: "b"}, restarts},
+			return []upstream.Ready{{&upstream.Upstream{ID: "a"}, 0}, {&upstream.Upstream{ID: "b"}, restarts},
 				{&upstream.Upstream{ID: "c"}, 0}}
 		}
 		watch := func() (end func()) {

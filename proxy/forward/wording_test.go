@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -72,10 +73,9 @@ func TestAnOutageNamesItsCauseOnce(t *testing.T) {
 }
 
 func TestOnlyADeclinedDialIsExplainedByAllUpstreams(t *testing.T) {
-	c := &Cluster{Pool: poolOf(&upstream.Upstream{ID: "b"})}
-	c.Hooks.Outlook = func() (string, bool, bool) { return "a is DOWN", true, true }
+	c := NewCluster("", poolOf(&upstream.Upstream{ID: "b"}), &fakecluster.Owner{Explained: &upstream.Outage{States: "a is DOWN"}})
 	for err, want := range map[error]string{httpclient.DeclinedError{Err: io.EOF}: "a is DOWN", io.EOF: ""} {
-		if got, _, _ := c.outlook(err); got != want {
+		if got := c.outage(err).States; got != want {
 			t.Errorf("after %T: got %q, want %q", err, got, want)
 		}
 	}

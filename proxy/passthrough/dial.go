@@ -67,7 +67,7 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 		responsive.Tried = slices.Concat(request.Tried, unresponsive)
 		a, ok := pick(cluster.Route.Pool, preferred, responsive)
 		if !ok {
-			a, ok = cluster.Route.LastTry(request)
+			a, ok = cluster.Route.Fallback(request)
 		}
 		if !ok {
 			break
@@ -90,7 +90,7 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 	if len(looping) > 0 && !slices.ContainsFunc(members, func(m Member) bool { return !looping[m.FirstHop] }) {
 		return nil, attempt{}, loop
 	}
-	cluster.Route.Hooks.NoUpstream()
+	cluster.Route.Health.NoUpstream()
 	return nil, attempt{}, noServer
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // flushHook is a client that calls a func when its response is flushed.
@@ -27,7 +28,7 @@ func TestADrainedWatchDoesNotBeginALongEvent(t *testing.T) {
 	for _, resumes := range []bool{true, false} {
 		testnet.Run(t, fmt.Sprint("resume ", resumes), func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 1)
-			s.Cluster.Resume = func() bool { return resumes }
+			testdaemon.Configure(s.Cluster, func(s *forward.Settings) { s.Streams.Resume = resumes })
 			watch := func(w http.ResponseWriter, path string) {
 				s.Handler.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?watch=true&resourceVersion=100", nil))
 			}

@@ -39,7 +39,7 @@ func (s *Stream) endEarly(err, cause error, whole bool) state {
 func (s *Stream) endWithoutFollower(err error) state {
 	l := newLoss(s.client.Request, err, s.source.Cause())
 	lostServer := l.reason == resumeLost || l.reason == resumeDown || l.reason == resumeUnread
-	if lostServer && s.reader.resp.StatusCode == http.StatusOK && resumeEnabled(s.client.Cluster) {
+	if lostServer && s.reader.resp.StatusCode == http.StatusOK && s.client.Cluster.Settings().Streams.Resume {
 		s.outages.begin(l)
 		s.outages.end(resumeImpossible)
 	}

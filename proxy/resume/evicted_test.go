@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -169,7 +170,7 @@ func TestAResumableWatchIsEvictedBeforeInitialEvents(t *testing.T) {
 	} {
 		testnet.Run(t, name, func(t *testing.T) {
 			s := testdaemon.NewStreams(t, 1)
-			s.Cluster.Share = func() stream.Sharing { return tc.sharing }
+			testdaemon.Configure(s.Cluster, func(s *forward.Settings) { s.Streams.Share = tc.sharing })
 			initial, live := newOpenStream(podEvents("ADDED", 1, 2, 10)), newOpenStream(podEvents("MODIFIED", 1, 2, 10))
 			live.gzip = tc.gzip
 			s.Servers[0].Handle(testdaemon.PodWatches, initial, live)

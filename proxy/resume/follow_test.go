@@ -369,7 +369,7 @@ func TestAWatchWithoutAnAPIServerDoesNotHoldUpAStop(t *testing.T) {
 // noUpstream returns a channel that receives when a request has found no API server.
 func noUpstream(s *testdaemon.Streams) <-chan struct{} {
 	searching := make(chan struct{}, 1)
-	s.Cluster.Hooks.NoUpstream = func() {
+	testdaemon.Owner(s.Cluster).OnNoUpstream = func() {
 		select {
 		case searching <- struct{}{}:
 		default:

@@ -40,7 +40,7 @@ func canContinue(f follower, resp *http.Response) bool {
 // other stream.
 func newFollower(r *forward.Request, source *forward.Source) follower {
 	c := r.Cluster
-	if !resumeEnabled(c) || r.HTTP.Method != http.MethodGet {
+	if !c.Settings().Streams.Resume || r.HTTP.Method != http.MethodGet {
 		return nil
 	}
 	if r.Asked.FailsOver && r.Target.Verb == "watch" {
@@ -63,9 +63,6 @@ func newFollower(r *forward.Request, source *forward.Source) follower {
 	}
 	return nil
 }
-
-// resumeEnabled reports whether the cluster's streams may outlive their API server.
-func resumeEnabled(c *forward.Cluster) bool { return c.Resume != nil && c.Resume() }
 
 // refreshableGroups is implemented by a [forward.Groups] that is read from the cluster and can be refreshed.
 type refreshableGroups interface {

@@ -57,7 +57,7 @@ func newScripted(t *testing.T, script ...reaction) *scripted {
 		go s.serve(server)
 		return client, nil
 	}, "a:80", "b:80")
-	s.Resume = func() bool { return true }
+	testdaemon.Configure(s.Cluster, func(s *forward.Settings) { s.Streams.Resume = true })
 	s.Pool.Drain("b:80", true)
 	return s
 }

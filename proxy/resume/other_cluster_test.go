@@ -1,7 +1,6 @@
 package resume_test
 
 import (
-	"sync/atomic"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -14,13 +13,10 @@ func TestAWatchIsNotResumedOnceTheKubeconfigNamesAnotherCluster(t *testing.T) {
 	t.Parallel()
 	testnet.Test(t, func(t *testing.T) {
 		s := testdaemon.NewStreams(t, 2)
-		var origin atomic.Value
-		origin.Store("")
-		s.Cluster.Origin = func() string { return origin.Load().(string) }
 		events := s.Watch("&resourceVersion=100")
 		s.Next(events, s.History.Happen("ADDED", "a"))
 
-		origin.Store("another cluster")
+		testdaemon.Owner(s.Cluster).SetOrigin("another cluster")
 		s.Servers[s.History.Serving()].Down()
 		s.History.Happen("ADDED", "b")
 		if event, err := fakeapi.ReadPodEvent(events); err == nil {

@@ -75,11 +75,11 @@ func (r *outages) begin(l *loss) {
 // awaitConfirmation notes that an API server has accepted the stream.
 func (r *outages) awaitConfirmation(replaying bool) {
 	o := r.current
-	report := r.client.Cluster.Hooks.Resumed
+	recorder := r.client.Cluster.Recorder
 	o.accepted = time.Now()
 	if !replaying { // a log is confirmed at the end of its replay instead
 		gap := o.accepted.Sub(o.began)
-		o.timer = confirmGuard.After(confirmAfter, func() { o.count(report, resumeDone, gap) })
+		o.timer = confirmGuard.After(confirmAfter, func() { o.count(recorder, resumeDone, gap) })
 	}
 }
 
@@ -95,7 +95,7 @@ func (r *outages) confirm() {
 	if o.timer != nil {
 		o.timer.Stop()
 	}
-	o.count(r.client.Cluster.Hooks.Resumed, resumeDone, o.accepted.Sub(o.began))
+	o.count(r.client.Cluster.Recorder, resumeDone, o.accepted.Sub(o.began))
 	if o.blamesServer() || r.source.Upstream() != o.from {
 		result.Former = append(result.Former[max(0, len(result.Former)+1-maxFormer):], o.from)
 	}
@@ -109,16 +109,13 @@ func (r *outages) end(result string) {
 	r.current = nil
 	c.Result.Upstream = o.from
 	if c.HTTP.Context().Err() == nil && c.control.Ending() == nil {
-		o.count(c.Cluster.Hooks.Resumed, result, time.Since(o.began))
+		o.count(c.Cluster.Recorder, result, time.Since(o.began))
 	}
 }
 
 // count reports the outage's result once. A routine resumption that succeeded is not reported. Nor is a renewal
 // after the server's timeout, unless no server could be asked.
-func (o *outage) count(report func(result, reason string, gap time.Duration), result string, gap time.Duration) {
-	if report == nil {
-		return
-	}
+func (o *outage) count(recorder forward.Recorder, result string, gap time.Duration) {
 	if o.routine() && result == resumeDone {
 		return
 	}
@@ -130,5 +127,5 @@ func (o *outage) count(report func(result, reason string, gap time.Duration), re
 	if reason == resumePlain { // resumePlain is not a label; the API server did end its first response
 		reason = resumeEnded
 	}
-	o.counted.Do(func() { report(result, reason, gap) })
+	o.counted.Do(func() { recorder.Resumed(result, reason, gap) })
 }

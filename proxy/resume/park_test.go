@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/resume"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -81,7 +82,7 @@ func TestAParkedWatchEndsOnce(t *testing.T) {
 		for _, resumes := range []bool{true, false} {
 			testnet.Run(t, fmt.Sprint(name, ", resume ", resumes), func(t *testing.T) {
 				s := testdaemon.NewStreams(t, 1)
-				s.Cluster.Resume = func() bool { return resumes }
+				testdaemon.Configure(s.Cluster, func(s *forward.Settings) { s.Streams.Resume = resumes })
 				done := countCleanUps(s)
 				w := detach(s, done)
 				if !done.are(0) {

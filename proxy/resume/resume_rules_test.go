@@ -15,10 +15,12 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/resume"
+	"github.com/kuberelay/kuberelay/proxy/stream"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -75,11 +77,13 @@ func listenerOf(t *testing.T, api http.Handler) *accesscontrol.Listener {
 	t.Cleanup(u.Close)
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}})
+	c := forward.NewCluster("", pool, new(fakecluster.Owner))
+	c.Credentials = anonymousListener{}
+	c.Groups = apigroups.New()
+	c.Configure(forward.Settings{Streams: stream.Config{Resume: true, Share: stream.ShareOff}, Hedge: c.Settings().Hedge})
 	l := &accesscontrol.Listener{
 		Registry: new(accesscontrol.Registry), Observer: anonymousListener{}, APIPrefix: "/",
-		Cluster: &forward.Cluster{
-			Pool: pool, Credentials: anonymousListener{}, Groups: apigroups.New(), Resume: func() bool { return true },
-		},
+		Cluster: c,
 	}
 	l.Current = func() *accesscontrol.Listener { return l }
 	l.Log = zap.NewNop()
@@ -94,9 +98,11 @@ func TestAWatchIsResumedOnlyWithItsPermissionAndAtItsCluster(t *testing.T) {
 		watches int32
 		resumed bool
 	}{
-		"nothing has changed":              {unchanged, 10, 2, true},
-		"etcd was restored from a backup":  {unchanged, 9, 2, false},
-		"the kubeconfig has a new cluster": {func(l *accesscontrol.Listener) { l.Cluster.Origin = func() string { return "other" } }, 10, 1, false},
+		"nothing has changed":             {unchanged, 10, 2, true},
+		"etcd was restored from a backup": {unchanged, 9, 2, false},
+		"the kubeconfig has a new cluster": {func(l *accesscontrol.Listener) {
+			l.Cluster.Upstreams.(*fakecluster.Owner).SetOrigin("other")
+		}, 10, 1, false},
 		"the listener no longer serves the path": {func(l *accesscontrol.Listener) {
 			next := &accesscontrol.Listener{Cluster: l.Cluster, APIPrefix: "/other/"}
 			l.Current = func() *accesscontrol.Listener { return next }

@@ -46,7 +46,7 @@ func TestWhatFollowsTheEndOfAWatchAtItsServer(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScripted(t, c.script...)
 				counted := make(chan string, 10)
-				s.Hooks.Resumed = func(result, reason string, _ time.Duration) { counted <- result + " " + reason }
+				testdaemon.Owner(s.Cluster).OnResumed = func(result, reason string, _ time.Duration) { counted <- result + " " + reason }
 				h := proxy.NewHandler(proxy.Options{
 					Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster,
 				})

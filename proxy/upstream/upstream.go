@@ -72,7 +72,7 @@ type Upstream struct {
 	closing sync.Once
 	closed  chan struct{}
 
-	reconnects chan struct{} // a semaphore for [Upstream.ReconnectFor]
+	reconnects chan struct{} // a semaphore for [Upstream.Reconnect]
 	turns      clientTurns
 
 	own           *Connections // with the client certificate of the cluster's own credential, if it has one

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/forward"
@@ -67,9 +68,12 @@ func writesAfterALoss(t *testing.T, r *http.Request) []string {
 	defer u.Close()
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}})
+	c := forward.NewCluster("", pool, new(fakecluster.Owner))
+	c.Credentials = anonymousListener{}
+	c.Groups = apigroups.New()
 	l := &accesscontrol.Listener{
 		Registry: new(accesscontrol.Registry), Observer: anonymousListener{}, APIPrefix: "/",
-		Cluster: &forward.Cluster{Pool: pool, Credentials: anonymousListener{}, Groups: apigroups.New()},
+		Cluster: c,
 	}
 	admit := func(w http.ResponseWriter, r *http.Request) *forward.Request { return &l.Admit(w, r).Request }
 	l.Current = func() *accesscontrol.Listener { return l }

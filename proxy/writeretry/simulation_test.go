@@ -246,8 +246,8 @@ func TestALostWriteWaitsInALongOutage(t *testing.T) {
 		c := testdaemon.ClusterOf(t, s.dial, "a.test:80")
 		u := upstream.New(upstream.Options{ID: "a.test:80", URL: &url.URL{Scheme: "http", Host: "a.test:80"}, Dial: s.dial})
 		defer u.Close()
-		c.Hooks.Outlook = func() (why string, wait, retry bool) { return "all are DOWN", false, false }
-		c.Hooks.Retry = func(string) {
+		testdaemon.Owner(c).Explained = &upstream.Outage{States: "all are DOWN"}
+		testdaemon.Owner(c).OnRetried = func() {
 			c.Pool.Set(nil)
 			time.AfterFunc(29*time.Second, func() { c.Pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}}) })
 		}
@@ -270,7 +270,7 @@ func TestNoRetryReachesAnotherCluster(t *testing.T) {
 				options.ID, options.URL, options.Dial = "b.test:80", &url.URL{Scheme: "http", Host: "b.test:80"}, other.dial
 				u := upstream.New(options)
 				defer u.Close()
-				c.Hooks.Retry = func(string) { c.Pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}}) }
+				testdaemon.Owner(c).OnRetried = func() { c.Pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}}) }
 				if code := write(t.Context(), c, true, method); code != 502 || own.requests != 1 || other.requests != 0 {
 					t.Errorf("%s, %s: %d after %d requests to the other cluster", name, method, code, other.requests)
 				}

@@ -36,8 +36,8 @@ var mutants = []mutant{
 	},
 	{
 		"a late write is sent to a second server",
-		"proxy/forward/hedge.go", "case !r.isConsistentRead() || !r.Body.empty() || r.Cluster.Hedge == nil:",
-		"case r.LongRunning || r.Body.stream != nil || (!r.isConsistentRead() || r.Body.Payload != nil) && !planted(@) || r.Cluster.Hedge == nil:",
+		"proxy/forward/hedge.go", "case !r.isConsistentRead() || !r.Body.empty():",
+		"case r.LongRunning || r.Body.stream != nil || (!r.isConsistentRead() || r.Body.Payload != nil) && !planted(@):",
 		"write applied twice",
 	},
 	{

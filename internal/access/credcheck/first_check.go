@@ -46,7 +46,7 @@ func (w Watched) awaitFirstCheck(ctx context.Context, on *forward.Cluster, upstr
 	users := append([]*header.As{as}, whoami.Users(auth.Impersonation{User: header.PersonMark})...)
 	return w.impersonation.first.await(ctx, firstAttempt{
 		upstream: upstream,
-		ready:    func() bool { return len(on.ReadyServers()) > 0 },
+		ready:    func() bool { return len(on.Upstreams.ReadyServers()) > 0 },
 		responds: func(ctx context.Context) error { return forward.Responds(ctx, on, upstream, w.Credential) },
 		try: func(ctx context.Context) {
 			w.impersonation.record(upstream, TryImpersonation(ctx, on, upstream, w.Credential, users))

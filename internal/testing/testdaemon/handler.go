@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/http/h1server"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
@@ -85,7 +86,25 @@ func ClusterOf(tb testing.TB, dial func(ctx context.Context, network, address st
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set(members)
 	tb.Cleanup(func() { pool.Set(nil) })
-	return &forward.Cluster{Name: "test", Pool: pool, Credentials: Anonymous{}, Groups: apigroups.New()}
+	return NewCluster(pool)
+}
+
+// NewCluster returns a cluster with a fake owner and an empty credential.
+func NewCluster(pool *balancer.Pool[*upstream.Upstream]) *forward.Cluster {
+	c := forward.NewCluster("test", pool, new(fakecluster.Owner))
+	c.Credentials = Anonymous{}
+	c.Groups = apigroups.New()
+	return c
+}
+
+// Owner returns the fake owner of a cluster from this package.
+func Owner(c *forward.Cluster) *fakecluster.Owner { return c.Upstreams.(*fakecluster.Owner) }
+
+// Configure changes some of a cluster's settings.
+func Configure(c *forward.Cluster, change func(*forward.Settings)) {
+	s := c.Settings()
+	change(&s)
+	c.Configure(s)
 }
 
 // Gates returns the gates of a single listener without a filter, for tests that pass admitted

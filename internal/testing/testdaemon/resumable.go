@@ -19,7 +19,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -80,14 +79,14 @@ func NewStreams(t testing.TB, servers int) *Streams {
 	}
 	pool.Set(members)
 	t.Cleanup(func() { pool.Set(nil) })
-	s.Cluster = &forward.Cluster{
-		Name: "test", Pool: pool, Credentials: withToken{}, Groups: apigroups.New(),
-		Resume: func() bool { return true },
-		Hooks: forward.Hooks{Resumed: func(result, reason string, gap time.Duration) {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.resumes, s.gaps = append(s.resumes, reason+" "+result), append(s.gaps, gap)
-		}},
+	s.Cluster = NewCluster(pool)
+	s.Cluster.Credentials = withToken{}
+	Configure(s.Cluster, func(s *forward.Settings) { s.Streams.Resume = true })
+	Owner(s.Cluster).OnResumed = func(result, reason string, gap time.Duration) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.resumes = append(s.resumes, reason+" "+result)
+		s.gaps = append(s.gaps, gap)
 	}
 	s.Handler = proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &s.Registry, Recorder: NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster})
 	s.URL = Serve(t, s.Handler).URL

@@ -74,11 +74,11 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 	}
 	record := observe.NewRequests(c.Name, f.metrics, &f.latest, f.log, g.config.Log.AccessLog)
 	o := proxy.Options{
-		Listener: c.Name, Registry: &f.registry, Owner: at, Now: func() *proxy.Handler {
+		Name: c.Name, Registry: &f.registry, Owner: at, Now: func() *proxy.Handler {
 			current, _ := at.Handler().(*proxy.Handler)
 			return current
 		},
-		Recorder: record, Log: f.log, KeepAlive: c.KeepAlive, Tracing: f.options.Tracing,
+		Observer: record, Log: f.log, KeepAlive: c.KeepAlive, Tracing: f.options.Tracing,
 	}
 	s := &frontend.Service{Config: c, Malformed: record.Malformed}
 	s.EndCertificates = func(trusted func([]*x509.Certificate) bool) { f.decisions.enforcer.EndCertificates(c.Name, trusted) }

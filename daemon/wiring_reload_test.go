@@ -125,7 +125,7 @@ func TestACredentialIsWatchedUntilAReloadRemovesIt(t *testing.T) {
 func TestARemovedClusterGetsNoLateRequest(t *testing.T) {
 	withShared(t, unedited, func(t *testing.T, r *testdaemon.Shared) {
 		late := proxy.NewHandler(proxy.Options{
-			Listener: "late", Registry: new(accesscontrol.Registry), Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+			Name: "late", Registry: new(accesscontrol.Registry), Observer: testdaemon.NoObserver{}, APIPrefix: "/",
 			Cluster: r.Daemon.Route("other"),
 		})
 		r.Reload(func(c *config.Configuration) {

@@ -4,14 +4,12 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
-	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
@@ -19,58 +17,22 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/writeretry"
 )
 
-// Options configure the handler of one listener.
+// Options configure the handler of one listener. The handler sets AfterWrite itself, and a nil Log logs nothing.
 type Options struct {
-	// Listener is the listener's name.
-	Listener string
-	// Cluster is the cluster to which a single listener forwards. It is required for a single
-	// listener.
-	Cluster *forward.Cluster
-	// Registry gets the listener's requests; all listeners share one. Required.
-	Registry *accesscontrol.Registry
-	// Owner identifies the listener's address across reloads: see
-	// [flight.Anonymous]. It is compared with ==.
-	Owner any
+	accesscontrol.Options
 	// Now returns the listener's handler after the latest reload. A reload creates a new handler,
 	// while the streams of earlier handlers continue. If Now is nil, this handler stays the current
 	// one.
 	Now func() *Handler
-	// Recorder records each request. Required.
-	Recorder Recorder
-	// Log is the operators' log. If it is nil, nothing is logged.
-	Log *zap.Logger
-	// Filter is kubectl proxy's request filter. If it is nil, as with --disable-filter, cross-site
-	// requests are not refused either.
-	Filter *filter.Filter
-	// APIPrefix begins and ends with a slash. It is stripped unless it
-	// begins with "/api".
-	APIPrefix string
-	// Static serves the paths below StaticPrefix. It is nil if there are no static files.
-	Static       http.Handler
-	StaticPrefix string
-	// AppendServerPath puts the server URL's path before the request's.
-	AppendServerPath bool
-	// Shared makes the listener a shared one. Cluster, Filter, APIPrefix, Static and
-	// AppendServerPath are then ignored.
-	Shared *accesscontrol.SharedOptions
-	// KeepAlive is the TCP keep-alive period of upgraded connections. Zero keeps the default, and a
-	// negative value disables keep-alives.
-	KeepAlive time.Duration
 	// RetryWrites is the value of --retry-writes, or nil for a listener that has no such flag.
 	RetryWrites *bool
-	// ShouldReconnect reports whether a load balancer would send a cluster's clients to a better host. A failed
-	// request then closes its connection gracefully. It may be nil, and must not block.
-	ShouldReconnect func(cluster string) bool
-	// HostRemoved reports whether an operator has removed this host from its installation. The listener then responds
-	// with 503, except to probes and to requests for the list of hosts. It may be nil, and must not block.
-	HostRemoved func() bool
 	// Tracing creates spans for requests. It is nil if tracing is off.
 	Tracing *Tracing
 }
 
 // Handler serves one listener, single or shared.
 type Handler struct {
-	o        Options
+	now      func() *Handler // see [Options.Now]
 	access   accesscontrol.Listener
 	streams  *resume.Listener
 	draining atomic.Bool
@@ -81,14 +43,15 @@ func NewHandler(o Options) *Handler {
 	if o.Log == nil {
 		o.Log = zap.NewNop()
 	}
-	h := &Handler{o: o}
-	h.access = accesscontrol.Listener{
-		Log: o.Log, KeepAlive: o.KeepAlive, AppendServerPath: o.AppendServerPath || o.Shared != nil,
-		ShouldReconnect: o.ShouldReconnect, Name: o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
-		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
-		Observer: observer{&h.o}, HostRemoved: o.HostRemoved,
-		Current: func() *accesscontrol.Listener { return &h.latest().access },
+	if o.Shared != nil {
+		o.AppendServerPath = true
 	}
+	if o.Tracing != nil {
+		o.Observer = tracedObserver{Observer: o.Observer, tracing: o.Tracing, listener: o.Name}
+	}
+	h := &Handler{now: o.Now}
+	h.access.Options = o.Options
+	h.access.Current = func() *accesscontrol.Listener { return &h.latest().access }
 	if o.RetryWrites != nil {
 		h.access.AfterWrite = writeretry.Suggest
 		if *o.RetryWrites {
@@ -154,8 +117,8 @@ func (h *Handler) beginOnNewGoroutine(w http.ResponseWriter, r *http.Request) (s
 
 // latest returns the listener's handler after the latest reload.
 func (h *Handler) latest() *Handler {
-	if h.o.Now != nil {
-		if latest := h.o.Now(); latest != nil {
+	if h.now != nil {
+		if latest := h.now(); latest != nil {
 			return latest
 		}
 	}

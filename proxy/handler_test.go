@@ -17,5 +17,5 @@ func TestDrainOfAListenerLeavesTheStreamsOfOthers(t *testing.T) {
 	stream := flight.NewStream(func(err error) { t.Errorf("another listener's stream was ended: %v", err) })
 	stream.At(true, false)
 	f.Streaming(true, stream)
-	NewHandler(Options{Listener: "removed", Registry: &r}).Drain()
+	NewHandler(Options{Name: "removed", Registry: &r}).Drain()
 }

@@ -276,3 +276,22 @@ func plainName(text string) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-'
 	}) < 0
 }
+
+// tracedObserver adds the spans of a listener's requests to another observer.
+type tracedObserver struct {
+	accesscontrol.Observer
+	tracing  *Tracing
+	listener string
+}
+
+func (o tracedObserver) Begin(r *accesscontrol.Request) {
+	o.Observer.Begin(r)
+	r.Tracer = o.tracing.begin(o.listener, r)
+}
+
+func (o tracedObserver) End(r *accesscontrol.Request) {
+	if s, ok := r.Tracer.(*spans); ok {
+		s.end()
+	}
+	o.Observer.End(r)
+}

@@ -32,12 +32,12 @@ func traced(method, path string) *accesscontrol.Request {
 }
 
 // observing returns the observer of a listener.
-func observing(t *Tracing) observer {
-	return observer{&Options{Listener: "proxy", Recorder: discard{}, Tracing: t}}
+func observing(t *Tracing) accesscontrol.Observer {
+	return NewHandler(Options{Name: "proxy", Observer: discard{}, Tracing: t}).access.Observer
 }
 
 // follow takes a request from its beginning through one attempt to its end.
-func follow(o observer, r *accesscontrol.Request) {
+func follow(o accesscontrol.Observer, r *accesscontrol.Request) {
 	o.Begin(r)
 	if r.Tracer != nil {
 		r.Tracer.Attempt(tracedUpstream, r.HTTP.Header)
@@ -170,9 +170,9 @@ func TestAPropagatorReadsAndWritesTheFieldsOfARequest(t *testing.T) {
 	}
 }
 
-// discard is a Recorder that keeps nothing.
+// discard is an observer that keeps nothing.
 type discard struct{}
 
-func (discard) Begin(string, string)                       {}
-func (discard) End(string, *Record)                        {}
+func (discard) Begin(*accesscontrol.Request)               {}
+func (discard) End(*accesscontrol.Request)                 {}
 func (discard) Denied(*http.Request, accesscontrol.Denial) {}

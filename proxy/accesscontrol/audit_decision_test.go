@@ -189,7 +189,7 @@ func TestADenialIsAuditedEvenIfItsClientHasLeft(t *testing.T) {
 		g.Policy = mayDelete
 		g.Cluster = testdaemon.ClusterAt(t, readHead)
 	}))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &noted{}, Shared: &accesscontrol.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: &noted{}, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})

@@ -31,7 +31,7 @@ func TestARefusalDuringAReloadIsAudited(t *testing.T) {
 	before.Audit, after.Audit = open("before"), open("after")
 	defer after.Audit.Close()
 	current.Store(before)
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &noted{}, Shared: &accesscontrol.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: &noted{}, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer {
 			current.Store(after)

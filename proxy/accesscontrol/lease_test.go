@@ -80,7 +80,7 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 			cluster := testdaemon.ClusterAt(t, readHead) // and breaks off then
 			testdaemon.Owner(cluster).OnNoUpstream = func() { noHold.Add(1) }
 			current.Store(accessFor(t, &with, func(a *accesscontrol.Access, g *accesscontrol.Grant) { g.Cluster, a.Audit = cluster, log }))
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
+			h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: &recorder, Shared: &accesscontrol.SharedOptions{
 				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 			}})
@@ -107,7 +107,7 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 			if c.code == 503 && noHold.Load() != 0 {
 				t.Error("the request was held: no upstream can be called without the credential")
 			}
-			if len(recorder.records) != 1 || recorder.records[0].Refused != c.refused || recorder.records[0].Err == nil || !strings.Contains(recorder.records[0].Err.Error(), pluginPath) {
+			if len(recorder.records) != 1 || recorder.records[0].Failure.Refused != c.refused || recorder.records[0].Err() == nil || !strings.Contains(recorder.records[0].Err().Error(), pluginPath) {
 				t.Errorf("recorded %+v", recorder.records)
 			}
 			raw, err := os.ReadFile(file)
@@ -172,14 +172,14 @@ func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	cluster.Pool.Configure(hold)
 	with := &renewed{refused: func() { cluster.Pool.Set(nil) }}
 	current.Store(accessFor(t, with, func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.Cluster = cluster }))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: &recorder, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})
 	if w := requestAt(t, h, gateToken); w.Code != 502 {
 		t.Errorf("answer %d %s", w.Code, w.Body)
 	}
-	if len(recorder.records) != 1 || recorder.records[0].Attempts != 2 || !errors.Is(recorder.records[0].Err, forward.ErrNoUpstream) {
+	if len(recorder.records) != 1 || recorder.records[0].Attempts != 2 || !errors.Is(recorder.records[0].Err(), forward.ErrNoUpstream) {
 		t.Errorf("recorded %+v", recorder.records)
 	}
 }

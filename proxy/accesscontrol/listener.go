@@ -11,34 +11,48 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
-// Listener has the access rules of one listener. A reload creates a new Listener, while the
-// streams of earlier ones continue. The exported fields correspond to those of proxy.Options.
-type Listener struct {
+// Options configure a [Listener].
+type Options struct {
 	forward.Listener
-	Name     string
+	// Name is the listener's name.
+	Name string
+	// Registry gets the listener's requests; all listeners share one. Required.
 	Registry *Registry
-	Owner    any
+	// Owner identifies the listener's address across reloads: see [flight.Anonymous]. It is compared with ==.
+	Owner any
+	// Observer records each request. Required.
 	Observer Observer
-	// Current returns the listener after the latest reload. It never returns nil.
-	Current func() *Listener
-	// HostRemoved may be nil.
+	// HostRemoved reports whether an operator has removed this host from its installation. The listener then responds
+	// with 503, except to probes and to requests for the list of hosts. It may be nil, and must not block.
 	HostRemoved func() bool
-
-	// The fields of a single listener.
-	Cluster      *forward.Cluster
-	Filter       *filter.Filter
-	APIPrefix    string
-	Static       http.Handler
-	StaticPrefix string
-	retired      atomic.Pointer[flight.EndedError]
-
-	// The fields of a shared listener.
+	// Shared makes the listener a shared one. The following fields, which are a single listener's, are then ignored.
 	Shared *SharedOptions
 
-	refusals logthrottle.Throttle // limits the log lines about refused requests and credentials
+	// Cluster is the cluster to which a single listener forwards. Required.
+	Cluster *forward.Cluster
+	// Filter is kubectl proxy's request filter. If it is nil, as with --disable-filter, cross-site
+	// requests are not refused either.
+	Filter *filter.Filter
+	// APIPrefix begins and ends with a slash. It is stripped unless it begins with "/api".
+	APIPrefix string
+	// Static serves the paths below StaticPrefix. It is nil if there are no static files.
+	Static       http.Handler
+	StaticPrefix string
 }
 
-// Observer records the results of a listener's requests.
+// Listener has the access rules of one listener. A reload creates a new Listener, while the
+// streams of earlier ones continue.
+type Listener struct {
+	Options
+	// Current returns the listener after the latest reload. It never returns nil.
+	Current func() *Listener
+
+	retired  atomic.Pointer[flight.EndedError] // only of a single listener
+	refusals logthrottle.Throttle              // limits the log lines about refused requests and credentials
+}
+
+// Observer records the results of a listener's requests. Its methods are called on the requests' goroutines,
+// many at a time, and must not block.
 type Observer interface {
 	// Begin and End are called at the start and the end of an admitted request. They must not
 	// retain the request.

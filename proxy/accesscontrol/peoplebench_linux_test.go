@@ -113,7 +113,7 @@ func everybody(b *testing.B, n int) ([]*http.Request, *proxy.Handler, *accesscon
 		a.Directory, a.Clients = directory, map[string]*accesscontrol.Client{"dev": team}
 		a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.OIDC})
 	}))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, Shared: &accesscontrol.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: testdaemon.NoObserver{}, Shared: &accesscontrol.SharedOptions{
 		Access: &access, Cluster: "test", Hosts: []string{"example.com"}, Peer: func(*http.Request) *identify.Peer { return &identify.Peer{} },
 	}})
 	requests := make([]*http.Request, n)

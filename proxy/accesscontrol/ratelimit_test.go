@@ -50,7 +50,7 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 				a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.Bearer, identify.UID})
 				a.Clients["alice"].Limiter = limit.New(limit.Config{RequestsPerSecond: 0.001, Burst: 1})
 			}))
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
+			h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: &recorder, Shared: &accesscontrol.SharedOptions{
 				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Unix: true, UIDKnown: true, UID: uid} },
 				Mint: func(string, uint32) (string, time.Time) { return "minted", time.Now() },
@@ -110,7 +110,7 @@ func TestAReopenedStreamIsReportedEvenIfItIsDenied(t *testing.T) {
 	var current atomic.Pointer[accesscontrol.Access]
 	current.Store(accessFor(t, &withheld{}, func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.Policy = nothing }))
 	var reported []hosts.Stream
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &noted{}, Shared: &accesscontrol.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: &noted{}, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer:     func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 		Reopened: func(s hosts.Stream) { reported = append(reported, s) },

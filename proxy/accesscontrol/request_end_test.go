@@ -20,7 +20,7 @@ import (
 
 // serveAlice passes a GET of alice's to a shared listener with the access.
 func serveAlice(ctx context.Context, o proxy.Options, access *accesscontrol.Access, target string) {
-	o.Listener, o.Registry, o.Shared = "shared", &accesscontrol.Registry{}, &accesscontrol.SharedOptions{
+	o.Name, o.Registry, o.Shared = "shared", &accesscontrol.Registry{}, &accesscontrol.SharedOptions{
 		Access: new(atomic.Pointer[accesscontrol.Access]), Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}
@@ -52,7 +52,7 @@ func TestAPanicBeforeAWatchIsSentFreesItsClientsLimit(t *testing.T) {
 			t.Errorf("the end of a request that has not begun is recorded: %+v", recorder.records)
 		}
 	}()
-	serveAlice(t.Context(), proxy.Options{Recorder: &recorder}, access, testdaemon.AllPods+"?watch=true")
+	serveAlice(t.Context(), proxy.Options{Observer: &recorder}, access, testdaemon.AllPods+"?watch=true")
 }
 
 // hookedTracer makes spans that call onEnd.
@@ -78,12 +78,12 @@ func TestAClientThatLeavesAfterItsAnswerIsNoCloseReason(t *testing.T) {
 	var recorder noted
 	ctx, leave := context.WithCancel(t.Context())
 	defer leave()
-	o := proxy.Options{Recorder: &recorder, Tracing: &proxy.Tracing{Tracer: hookedTracer{onEnd: leave}}}
+	o := proxy.Options{Observer: &recorder, Tracing: &proxy.Tracing{Tracer: hookedTracer{onEnd: leave}}}
 	serveAlice(ctx, o, accessFor(t, &withheld{}, nil), "/version")
 	if ctx.Err() == nil {
 		t.Fatal("the client has not left")
 	}
-	if got := recorder.records; len(got) != 1 || got[0].Code != http.StatusServiceUnavailable || got[0].CloseReason != "" {
+	if got := recorder.records; len(got) != 1 || got[0].Code != http.StatusServiceUnavailable || got[0].ClosedBy != "" {
 		t.Errorf("recorded %+v, want one 503 without a close reason", got)
 	}
 }

@@ -23,8 +23,8 @@ func TestBothKindsOfListenerRefuseTargetsThatAreNotPaths(t *testing.T) {
 	var recorder noted
 	var current atomic.Pointer[accesscontrol.Access]
 	current.Store(accessFor(t, &withheld{}, nil))
-	single := proxy.NewHandler(proxy.Options{Registry: &accesscontrol.Registry{}, Recorder: &recorder, APIPrefix: "/"})
-	shared := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
+	single := proxy.NewHandler(proxy.Options{Registry: &accesscontrol.Registry{}, Observer: &recorder, APIPrefix: "/"})
+	shared := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: &recorder, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Peer: func(*http.Request) *identify.Peer { return &identify.Peer{} },
 	}})
 	for _, c := range []struct {

@@ -46,7 +46,7 @@ func BenchmarkRevocations(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			var access atomic.Pointer[accesscontrol.Access]
 			h := proxy.NewHandler(proxy.Options{
-				Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{},
+				Name: "shared", Registry: &accesscontrol.Registry{}, Observer: testdaemon.NoObserver{},
 				Shared: &accesscontrol.SharedOptions{
 					Access: &access, Cluster: "test", Hosts: []string{"example.com"}, Peer: func(*http.Request) *identify.Peer { return &c.peer },
 				},

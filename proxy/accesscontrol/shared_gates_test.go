@@ -38,19 +38,25 @@ func (w *withheld) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 	return nil, &auth.UnavailableError{Name: "withheld", Err: forward.ErrNoUpstream}
 }
 
-// noted is a Recorder that keeps what it hears.
+// record is how a request has ended.
+type record struct {
+	forward.Result
+	ClosedBy flight.CloseReason
+}
+
+// noted is an observer that keeps what it hears.
 type noted struct {
 	mu      sync.Mutex
 	denials []accesscontrol.Denial
-	records []proxy.Record
+	records []record
 }
 
-func (n *noted) Begin(string, string) {}
+func (n *noted) Begin(*accesscontrol.Request) {}
 
-func (n *noted) End(_ string, r *proxy.Record) {
+func (n *noted) End(r *accesscontrol.Request) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.records = append(n.records, *r)
+	n.records = append(n.records, record{r.Result, r.ClosedBy})
 }
 
 func (n *noted) Denied(_ *http.Request, d accesscontrol.Denial) {
@@ -133,7 +139,7 @@ func TestRequestsAtTheGatesAreCheckedAgainstAChange(t *testing.T) {
 			)
 			current.Store(accessFor(t, &with, nil))
 			next := accessFor(t, &with, c.edit)
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &registry, Recorder: &recorder, Shared: &accesscontrol.SharedOptions{
+			h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &registry, Observer: &recorder, Shared: &accesscontrol.SharedOptions{
 				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { // asked after the generation was read
 					current.Store(next)
@@ -155,7 +161,7 @@ func TestRequestsAtTheGatesAreCheckedAgainstAChange(t *testing.T) {
 			if passes := c.reason == ""; passes != (asked == 1) {
 				t.Errorf("the credential was asked for %d times", asked)
 			}
-			if len(recorder.denials) != 0 || len(recorder.records) != 1 || recorder.records[0].CloseReason != c.reason {
+			if len(recorder.denials) != 0 || len(recorder.records) != 1 || recorder.records[0].ClosedBy != c.reason {
 				t.Errorf("recorded %+v and %+v, want one request, ended as %q", recorder.denials, recorder.records, c.reason)
 			}
 			if registry.Len() != 0 {
@@ -184,7 +190,7 @@ func TestAReloadChangesTheAcceptedCredentialsAtOnce(t *testing.T) {
 	current.Store(accessFor(t, &with, func(a *accesscontrol.Access, _ *accesscontrol.Grant) {
 		a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.OIDC})
 	}))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &accesscontrol.Registry{}, Recorder: &noted{}, Shared: &accesscontrol.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Name: "shared", Registry: &accesscontrol.Registry{}, Observer: &noted{}, Shared: &accesscontrol.SharedOptions{
 		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})

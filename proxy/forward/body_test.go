@@ -46,7 +46,7 @@ const forbidden = "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: 
 
 func handlerAt(t *testing.T, serve func(net.Conn)) http.Handler {
 	return proxy.NewHandler(proxy.Options{
-		Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+		Name: "proxy", Registry: &accesscontrol.Registry{}, Observer: testdaemon.NoObserver{}, APIPrefix: "/",
 		Cluster: testdaemon.ClusterAt(t, serve),
 	})
 }

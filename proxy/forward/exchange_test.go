@@ -16,13 +16,13 @@ import (
 // served is a Recorder that counts open requests. It also implements Groups for a cluster without API
 // groups.
 type served struct {
-	proxy.Recorder
+	accesscontrol.Observer
 	forward.Groups
 	open int
 }
 
-func (s *served) Begin(string, string)                       { s.open++ }
-func (s *served) End(string, *proxy.Record)                  { s.open-- }
+func (s *served) Begin(*accesscontrol.Request)               { s.open++ }
+func (s *served) End(*accesscontrol.Request)                 { s.open-- }
 func (s *served) Lookup(string, string) (group, kind string) { return "", "" }
 func (s *served) Aggregated(string, string) bool             { return false }
 
@@ -36,7 +36,7 @@ func TestPanicLeavesNothingBehind(t *testing.T) {
 	c.Groups = s
 	h := proxy.NewHandler(proxy.Options{
 		Cluster:  c,
-		Registry: &registry, Recorder: s, APIPrefix: "/",
+		Registry: &registry, Observer: s, APIPrefix: "/",
 	})
 	func() {
 		defer func() {
@@ -58,7 +58,7 @@ func TestPanicBeforeAnAttemptFreesTheUpstream(t *testing.T) {
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: "a"}}) // no Value: a nil dereference
 	h := proxy.NewHandler(proxy.Options{
 		Cluster:  testdaemon.NewCluster(pool),
-		Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+		Registry: &accesscontrol.Registry{}, Observer: testdaemon.NoObserver{}, APIPrefix: "/",
 	})
 	func() {
 		defer func() {

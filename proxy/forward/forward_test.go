@@ -29,7 +29,7 @@ func BenchmarkForward(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			h := proxy.NewHandler(proxy.Options{
-				Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+				Name: "proxy", Registry: &accesscontrol.Registry{}, Observer: testdaemon.NoObserver{}, APIPrefix: "/",
 				Cluster: testdaemon.ClusterAt(b,
 					testdaemon.Canned("HTTP/1.1 "+c.response+"\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}")),
 			})

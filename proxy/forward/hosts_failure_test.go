@@ -13,13 +13,13 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
-// hostFailures receives [proxy.Record.HostFailed] of each request.
+// hostFailures receives [forward.Result.HostFailed] of each request.
 type hostFailures struct {
-	testdaemon.NoRecorder
+	testdaemon.NoObserver
 	got chan bool
 }
 
-func (h hostFailures) End(_ string, r *proxy.Record) { h.got <- r.HostFailed }
+func (h hostFailures) End(r *accesscontrol.Request) { h.got <- r.Result.HostFailed }
 
 func TestAProxyKnowsAHostsOwnFailures(t *testing.T) {
 	t.Parallel()
@@ -46,7 +46,7 @@ func TestAProxyKnowsAHostsOwnFailures(t *testing.T) {
 				server.Handle("GET /api/v1/nodes", c.response)
 			}
 			recorder := hostFailures{got: make(chan bool, 1)}
-			h := proxy.NewHandler(proxy.Options{Registry: &s.Registry, Recorder: recorder, APIPrefix: "/", Cluster: s.Cluster})
+			h := proxy.NewHandler(proxy.Options{Registry: &s.Registry, Observer: recorder, APIPrefix: "/", Cluster: s.Cluster})
 			resp, err := s.Client.Get(testdaemon.Serve(t, h).URL + "/api/v1/nodes")
 			if err != nil {
 				t.Fatal(err)

@@ -60,14 +60,15 @@ type Request struct {
 // Listener is what forwarding needs to know of a request's listener.
 type Listener struct {
 	Log *zap.Logger
-	// AppendServerPath puts the path of the server's URL before the request's.
+	// AppendServerPath puts the path of the server's URL before the request's. A shared listener always does.
 	AppendServerPath bool
 	// KeepAlive is the TCP keep-alive period of upgraded connections. Zero keeps the default, and a
 	// negative value disables keep-alives.
 	KeepAlive time.Duration
 	// AfterWrite may replace the result of a write that was sent. It is nil except under proxy and run.
 	AfterWrite func(*Write)
-	// ShouldReconnect reports whether a load balancer would send a cluster's clients to a better host. It may be nil.
+	// ShouldReconnect reports whether a load balancer would send a cluster's clients to a better host. A failed
+	// request then closes its connection gracefully. It may be nil, and must not block.
 	ShouldReconnect func(cluster string) bool
 }
 

@@ -34,8 +34,8 @@ func inMemory(t *testing.T, refusals int, serve func(net.Conn)) (h http.Handler,
 		return pipeTo(serve), nil
 	}
 	cluster := testdaemon.ClusterOf(t, dial, "a.test:80", "b.test:80")
-	return proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &accesscontrol.Registry{},
-		Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: cluster}), dialed
+	return proxy.NewHandler(proxy.Options{Name: "proxy", Registry: &accesscontrol.Registry{},
+		Observer: testdaemon.NoObserver{}, APIPrefix: "/", Cluster: cluster}), dialed
 }
 
 func TestARefusedRequestGoesToTheNextServerWithoutAPause(t *testing.T) {

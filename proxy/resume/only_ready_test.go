@@ -82,7 +82,7 @@ func (s *scripted) serve(conn net.Conn) {
 // watch runs a watch for up to a minute, and returns its body and the servers that were asked for it.
 func (s *scripted) watch(t *testing.T) (body, asked string) {
 	h := proxy.NewHandler(proxy.Options{
-		Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster,
+		Name: "proxy", Registry: &accesscontrol.Registry{}, Observer: testdaemon.NoObserver{}, APIPrefix: "/", Cluster: s.Cluster,
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

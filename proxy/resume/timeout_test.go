@@ -48,7 +48,7 @@ func TestWhatFollowsTheEndOfAWatchAtItsServer(t *testing.T) {
 				counted := make(chan string, 10)
 				testdaemon.Owner(s.Cluster).OnResumed = func(result, reason string, _ time.Duration) { counted <- result + " " + reason }
 				h := proxy.NewHandler(proxy.Options{
-					Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster,
+					Name: "proxy", Registry: &accesscontrol.Registry{}, Observer: testdaemon.NoObserver{}, APIPrefix: "/", Cluster: s.Cluster,
 				})
 				ctx, cancel := context.WithTimeout(t.Context(), 90*time.Minute)
 				defer cancel()

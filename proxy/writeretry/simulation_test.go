@@ -146,7 +146,7 @@ func write(ctx context.Context, c *forward.Cluster, flag bool, method string) in
 	}
 	w := httptest.NewRecorder()
 	proxy.NewHandler(proxy.Options{
-		Listener: "proxy", Registry: &accesscontrol.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: c,
+		Name: "proxy", Registry: &accesscontrol.Registry{}, Observer: testdaemon.NoObserver{}, APIPrefix: "/", Cluster: c,
 		RetryWrites: &flag,
 	}).ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body)))
 	return w.Code

@@ -13,7 +13,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/status/latest"
-	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/forward"
@@ -42,68 +41,74 @@ func NewRequests(listener string, metrics *admin.Metrics, requests *latest.Reque
 	return r
 }
 
-// Begin implements proxy.Recorder.
-func (r *Requests) Begin(cluster, kind string) {
-	r.gauge(cluster, kind).Inc()
+// Begin implements [accesscontrol.Observer].
+func (r *Requests) Begin(req *accesscontrol.Request) {
+	r.gauge(req.Cluster.Name, req.StreamKind()).Inc()
 }
 
-// End implements proxy.Recorder.
-func (r *Requests) End(kind string, rec *proxy.Record) {
-	r.gauge(rec.Cluster, kind).Dec()
-	outcome := outcomeOf(rec)
-	r.metrics.Outcome(rec.Cluster, outcome)
-	r.recordLatest(rec, outcome)
-	code := rec.Code
+// End implements [accesscontrol.Observer].
+func (r *Requests) End(req *accesscontrol.Request) {
+	kind := req.StreamKind()
+	r.gauge(req.Cluster.Name, kind).Dec()
+	outcome := outcomeOf(req)
+	r.metrics.Outcome(req.Cluster.Name, outcome)
+	r.recordLatest(req, outcome)
+	code := req.Result.Code
 	if code == 0 {
 		code = accesscontrol.StatusClientClosed
 	}
 	client := ""
-	if rec.Caller != nil {
-		client = rec.Caller.Identity.Client // not the person: series are limited
-		r.count(rec)
+	if req.Caller != nil {
+		client = req.Caller.Identity.Client // not the person: series are limited
+		r.count(req)
 	}
-	m := r.metrics.Request(admin.RequestLabels{
-		Listener: rec.Listener, Cluster: rec.Cluster, Client: client, Verb: rec.Target.Verb,
-		Group: rec.Group, Resource: rec.Resource, Code: code,
-	})
+	labels := admin.RequestLabels{Listener: r.listener, Cluster: req.Cluster.Name, Client: client, Verb: req.Target.Verb, Code: code}
+	if req.Target.IsResource {
+		labels.Group, labels.Resource = req.Cluster.Groups.Lookup(req.Target.Group, req.Target.Resource)
+	}
+	m := r.metrics.Request(labels)
 	if kind == "" {
-		m.Observe(rec.Duration)
+		m.Observe(req.Duration)
 	} else {
 		m.Count()
 	}
-	if r.access == nil {
-		return
+	if r.access != nil {
+		r.logRequest(req, code)
 	}
+}
+
+// logRequest writes a line of the access log. The path has no query, which may hold secrets.
+func (r *Requests) logRequest(req *accesscontrol.Request, code int) {
 	fields := []zap.Field{
-		zap.String("listener", rec.Listener),
-		zap.String("method", rec.Method),
-		zap.String("path", rec.Path),
+		zap.String("listener", r.listener),
+		zap.String("method", req.HTTP.Method),
+		zap.String("path", req.Path),
 		zap.Int("code", code),
-		zap.Duration("duration", rec.Duration),
-		zap.Int64("bytes", rec.Bytes),
-		zap.String("verb", rec.Target.Verb),
-		zap.String("cluster", rec.Cluster),
-		zap.String("upstream", rec.Upstream),
-		zap.Int("attempts", rec.Attempts),
-		zap.String("peer", rec.Client),
-		zap.String("user-agent", rec.UserAgent),
-		zap.String("audit-id", rec.AuditID),
+		zap.Duration("duration", req.Duration),
+		zap.Int64("bytes", req.Result.Bytes),
+		zap.String("verb", req.Target.Verb),
+		zap.String("cluster", req.Cluster.Name),
+		zap.String("upstream", req.Result.Upstream),
+		zap.Int("attempts", req.Result.Attempts),
+		zap.String("peer", req.HTTP.RemoteAddr),
+		zap.String("user-agent", req.HTTP.UserAgent()),
+		zap.String("audit-id", req.AuditID),
 	}
-	if rec.Caller != nil {
+	if req.Caller != nil {
 		fields = append(fields,
-			zap.String("client", rec.Caller.Client.Name), zap.String("credential", rec.Caller.Grant.Credential))
+			zap.String("client", req.Caller.Client.Name), zap.String("credential", req.Caller.Grant.Credential))
 	}
-	if rec.SharedWatch != "" {
-		fields = append(fields, zap.String("shared-watch", rec.SharedWatch))
+	if req.Result.SharedWatch != "" {
+		fields = append(fields, zap.String("shared-watch", req.Result.SharedWatch))
 	}
-	if len(rec.Former) > 0 {
-		fields = append(fields, zap.Strings("resumed-from", rec.Former))
+	if len(req.Result.Former) > 0 {
+		fields = append(fields, zap.Strings("resumed-from", req.Result.Former))
 	}
-	if rec.CloseReason != "" {
-		fields = append(fields, zap.String("close-reason", string(rec.CloseReason)))
+	if req.Caller != nil && req.ClosedBy != "" {
+		fields = append(fields, zap.String("close-reason", string(req.ClosedBy)))
 	}
-	if rec.Err != nil {
-		fields = append(fields, zap.NamedError("cause", rec.Err))
+	if err := req.Result.Err(); err != nil {
+		fields = append(fields, zap.NamedError("cause", err))
 	}
 	r.access.Info("request", fields...)
 }
@@ -118,16 +123,16 @@ var cuts = map[flight.CloseReason]string{
 }
 
 // count counts requests that kuberelay ended, and requests that it refused after admitting them.
-func (r *Requests) count(rec *proxy.Record) {
-	if reason, cut := cuts[rec.CloseReason]; cut {
+func (r *Requests) count(req *accesscontrol.Request) {
+	if reason, cut := cuts[req.ClosedBy]; cut {
 		r.metrics.StreamCut(reason)
 	}
-	switch rec.Refused {
+	switch req.Result.Failure.Refused {
 	case forward.RefusedNot:
 	case forward.RefusedCredential:
 		r.metrics.Denied(admin.DeniedCredential)
-		if rec.Caller.Grant.Unshared {
-			r.metrics.UnsharedCredentialFailure(rec.Cluster, rec.Caller.Identity.Client)
+		if req.Caller.Grant.Unshared {
+			r.metrics.UnsharedCredentialFailure(req.Cluster.Name, req.Caller.Identity.Client)
 		}
 	case forward.RefusedPolicy:
 		r.metrics.Denied(admin.DeniedForbidden)
@@ -146,7 +151,7 @@ func (r *Requests) gauge(cluster, kind string) admin.Gauge {
 	return r.metrics.Stream(kind)
 }
 
-// Denied implements proxy.Recorder.
+// Denied implements [accesscontrol.Observer].
 func (r *Requests) Denied(req *http.Request, d accesscontrol.Denial) {
 	r.metrics.Denied(d.Reason)
 	r.metrics.Outcome(d.Cluster, outcomeOfDenial(d))

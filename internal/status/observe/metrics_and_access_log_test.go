@@ -17,7 +17,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/status/latest"
 	"github.com/kuberelay/kuberelay/internal/status/observe"
-	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/forward"
@@ -48,26 +47,41 @@ func value(t *testing.T, metrics *admin.Metrics, name, label string) (sum float6
 	return sum
 }
 
+// finished returns a request that has ended with the given result.
+func finished(result forward.Result) *accesscontrol.Request {
+	return &accesscontrol.Request{
+		HTTP: httptest.NewRequest(http.MethodGet, "/", http.NoBody), Cluster: &forward.Cluster{Name: "prod"}, Result: result,
+	}
+}
+
+func refusedFor(why forward.Refused) forward.Result {
+	return forward.Result{Failure: forward.Failure{Refused: why}}
+}
+
 func TestMetricsOfAFinishedRequest(t *testing.T) {
 	caller := &accesscontrol.Caller{
 		Identity: identify.Identity{Client: "dev", Person: "ann"}, Client: new(accesscontrol.Client), Grant: new(accesscontrol.Grant),
 	}
 	for _, c := range []struct {
-		kind          string
-		record        proxy.Record
+		verb          string
+		result        forward.Result
+		closedBy      flight.CloseReason
 		metric, label string
 	}{
-		{"", proxy.Record{Code: 200}, "requests_total", "dev"},
-		{"", proxy.Record{}, "requests_total", "499"},
-		{"watch", proxy.Record{CloseReason: flight.CloseGrant}, "streams_cut_total", admin.CutExpired},
-		{"", proxy.Record{Refused: forward.RefusedCredential}, "denied_total", admin.DeniedCredential},
-		{"", proxy.Record{Refused: forward.RefusedPolicy}, "denied_total", admin.DeniedForbidden},
-		{"", proxy.Record{Refused: forward.RefusedAudit}, "denied_total", admin.DeniedAudit},
+		{"get", forward.Result{Code: 200}, "", "requests_total", "dev"},
+		{"get", forward.Result{}, "", "requests_total", "499"},
+		{"watch", forward.Result{}, flight.CloseGrant, "streams_cut_total", admin.CutExpired},
+		{"get", refusedFor(forward.RefusedCredential), "", "denied_total", admin.DeniedCredential},
+		{"get", refusedFor(forward.RefusedPolicy), "", "denied_total", admin.DeniedForbidden},
+		{"get", refusedFor(forward.RefusedAudit), "", "denied_total", admin.DeniedAudit},
 	} {
 		r, metrics, logs := newRequests(false)
-		c.record.Caller = caller
-		r.Begin("", c.kind)
-		r.End(c.kind, &c.record)
+		req := finished(c.result)
+		req.Target.Verb = c.verb
+		req.ClosedBy = c.closedBy
+		req.Caller = caller
+		r.Begin(req)
+		r.End(req)
 		if got := value(t, metrics, c.metric, c.label); got != 1 || logs.Len() > 0 {
 			t.Errorf("%s with %s is %v, with %d lines in the log; want 1 and none", c.metric, c.label, got, logs.Len())
 		}
@@ -80,8 +94,10 @@ func TestOnlyTheFailuresOfUnsharedCredentialsAreCountedByClient(t *testing.T) {
 		caller := &accesscontrol.Caller{
 			Identity: identify.Identity{Client: "ann"}, Client: new(accesscontrol.Client), Grant: &accesscontrol.Grant{Unshared: unshared},
 		}
-		r.Begin("", "")
-		r.End("", &proxy.Record{Refused: forward.RefusedCredential, Caller: caller})
+		req := finished(refusedFor(forward.RefusedCredential))
+		req.Caller = caller
+		r.Begin(req)
+		r.End(req)
 		if got := value(t, metrics, "unshared_credential_failures_total", "ann"); got != want {
 			t.Errorf("unshared %t: the counter is %v, want %v", unshared, got, want)
 		}
@@ -90,11 +106,12 @@ func TestOnlyTheFailuresOfUnsharedCredentialsAreCountedByClient(t *testing.T) {
 
 func TestTheAccessLogSaysHowAStreamEnded(t *testing.T) {
 	r, _, logs := newRequests(true)
-	r.Begin("prod", "watch")
-	r.End("watch", &proxy.Record{
-		Cluster: "prod", Code: 200, SharedWatch: "joined", Former: []string{"10.0.0.1:6443"}, CloseReason: flight.CloseRevoked, Err: errors.New("revoked"),
-		Caller: &accesscontrol.Caller{Client: &accesscontrol.Client{Name: "dev/ann"}, Grant: &accesscontrol.Grant{Credential: "broker"}},
-	})
+	req := finished(forward.Result{Code: 200, SharedWatch: "joined", Former: []string{"10.0.0.1:6443"}, BrokenBy: errors.New("revoked")})
+	req.Target.Verb = "watch"
+	req.ClosedBy = flight.CloseRevoked
+	req.Caller = &accesscontrol.Caller{Client: &accesscontrol.Client{Name: "dev/ann"}, Grant: &accesscontrol.Grant{Credential: "broker"}}
+	r.Begin(req)
+	r.End(req)
 	line := fmt.Sprint(logs.All()[0].ContextMap())
 	for _, want := range []string{"client:dev/ann", "credential:broker", "shared-watch:joined", "resumed-from:[10.0.0.1:6443]", "close-reason:revoked", "cause:revoked"} {
 		if !strings.Contains(line, want) {

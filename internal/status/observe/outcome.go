@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/forward"
 )
@@ -14,23 +13,27 @@ import (
 const longWait = 5 * time.Second
 
 // outcomeOf classifies a request that was admitted.
-func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
-	switch code := rec.Code; {
-	case rec.Refused == forward.RefusedPolicy:
+func outcomeOf(req *accesscontrol.Request) admin.RequestOutcome {
+	refused := forward.RefusedNot
+	if req.Caller != nil { // on a single listener, the credential is the client's own
+		refused = req.Result.Failure.Refused
+	}
+	switch code := req.Result.Code; {
+	case refused == forward.RefusedPolicy:
 		return admin.RequestRefused
-	case rec.Refused != forward.RefusedNot, rec.HostFailed && code == http.StatusForbidden:
+	case refused != forward.RefusedNot, req.Result.HostFailed && code == http.StatusForbidden:
 		return admin.RequestKuberelayFailed
-	case rec.HostFailed:
+	case req.Result.HostFailed:
 		return admin.RequestClusterFailed
-	case rec.Target.Subresource == "proxy" && rec.Err == nil: // the status is a pod's or a service's
+	case req.Target.Subresource == "proxy" && req.Result.Err() == nil: // the status is a pod's or a service's
 		return admin.RequestServed
-	case rec.Target.Subresource == "eviction" && code == http.StatusTooManyRequests: // a disruption budget
+	case req.Target.Subresource == "eviction" && code == http.StatusTooManyRequests: // a disruption budget
 		return admin.RequestServed
-	case rec.IsolatedError && rec.Target.Verb == "patch" && code == http.StatusInternalServerError: // an invalid apply
+	case req.Result.IsolatedError && req.Target.Verb == "patch" && code == http.StatusInternalServerError: // an invalid apply
 		return admin.RequestIsolatedError
-	case rec.IsolatedError:
+	case req.Result.IsolatedError:
 		return admin.RequestAggregatedAPIError
-	case code >= http.StatusInternalServerError, code == http.StatusTooManyRequests, code == 0 && rec.Duration >= longWait:
+	case code >= http.StatusInternalServerError, code == http.StatusTooManyRequests, code == 0 && req.Duration >= longWait:
 		return admin.RequestClusterFailed
 	case code == 0, code == http.StatusBadRequest, code == http.StatusUnauthorized, code == http.StatusForbidden:
 		return admin.RequestRefused

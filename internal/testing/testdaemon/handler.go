@@ -19,7 +19,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
-	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -145,17 +144,17 @@ func (Anonymous) Lease(context.Context) (*auth.Lease, error) { return &EmptyLeas
 // Refused implements [forward.Credentials].
 func (Anonymous) Refused(context.Context, *auth.Lease) (*auth.Lease, error) { return nil, io.EOF }
 
-// NoRecorder is a Recorder that keeps nothing.
-type NoRecorder struct{}
+// NoObserver is an observer that keeps nothing.
+type NoObserver struct{}
 
-// Begin implements [proxy.Recorder].
-func (NoRecorder) Begin(string, string) {}
+// Begin implements [accesscontrol.Observer].
+func (NoObserver) Begin(*accesscontrol.Request) {}
 
-// End implements [proxy.Recorder].
-func (NoRecorder) End(string, *proxy.Record) {}
+// End implements [accesscontrol.Observer].
+func (NoObserver) End(*accesscontrol.Request) {}
 
-// Denied implements [proxy.Recorder].
-func (NoRecorder) Denied(*http.Request, accesscontrol.Denial) {}
+// Denied implements [accesscontrol.Observer].
+func (NoObserver) Denied(*http.Request, accesscontrol.Denial) {}
 
 // Discard is a ResponseWriter that throws away what it gets.
 type Discard struct{ Fields http.Header }

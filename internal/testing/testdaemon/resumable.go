@@ -88,7 +88,7 @@ func NewStreams(t testing.TB, servers int) *Streams {
 		s.resumes = append(s.resumes, reason+" "+result)
 		s.gaps = append(s.gaps, gap)
 	}
-	s.Handler = proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &s.Registry, Recorder: NoRecorder{}, APIPrefix: "/", Cluster: s.Cluster})
+	s.Handler = proxy.NewHandler(proxy.Options{Name: "proxy", Registry: &s.Registry, Observer: NoObserver{}, APIPrefix: "/", Cluster: s.Cluster})
 	s.URL = Serve(t, s.Handler).URL
 	return s
 }

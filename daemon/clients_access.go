@@ -31,7 +31,7 @@ func (cs *clients) newAccess(g *generation) (a accesscontrol.Access, err error) 
 		Shells:    cs.shells,
 		CheckUser: g.config.UserNameCheck(),
 	}
-	accesscontrol.CountRefusals(&a, &cs.counts)
+	a.CountRefusals(&cs.counts)
 	for i := range g.config.Clients {
 		c := &g.config.Clients[i]
 		client, err := cs.newClient(g, c, policies)

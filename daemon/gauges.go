@@ -14,7 +14,7 @@ func (r *statusReporter) gauges() admin.GaugeState {
 	notices, _ := r.views.notices.Get()
 	s := admin.GaugeState{
 		CredentialExpiries: r.credentialExpiries(g),
-		Revoked:            countUnexpired(r.clients.access.Load().Revoked, time.Now()),
+		Revoked:            countUnexpired(r.clients.access.Load().Revoked.Until, time.Now()),
 		NoticesWaiting:     notices,
 		Clusters:           clusters(),
 	}

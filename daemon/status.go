@@ -278,9 +278,9 @@ func clientsOf(a *accesscontrol.Access) []admin.ClientStatus {
 		}
 		if name := a.RevocationOf(c.Name, now); name != "" {
 			s.Revoked = true
-			s.RevokedUntil = a.Revoked[name]
+			s.RevokedUntil = a.Revoked.Until[name]
 			if name == c.Name {
-				s.Covers = a.Records[name].Text()
+				s.Covers = a.Revoked.Records[name].Text()
 			} else {
 				s.RevokedAs = name
 			}
@@ -295,10 +295,11 @@ func clientsOf(a *accesscontrol.Access) []admin.ClientStatus {
 			}
 		}
 	}
-	for name, until := range a.Revoked { // adds revoked client credentials, inactive people and removed clients
+	for name, until := range a.Revoked.Until { // adds revoked client credentials, inactive people and removed clients
 		if !listed[name] && (until.IsZero() || now.Before(until)) {
 			clients = append(clients, admin.ClientStatus{
-				Name: name, Revoked: true, RevokedUntil: until, Covers: a.Records[name].Text(), Owner: revocable.Owner(a.Records[name]),
+				Name: name, Revoked: true, RevokedUntil: until,
+				Covers: a.Revoked.Records[name].Text(), Owner: revocable.Owner(a.Revoked.Records[name]),
 			})
 		}
 	}

@@ -24,17 +24,17 @@ func RevocationsOfClient(ctx context.Context, cfg *config.Configuration, status 
 		return nil, err
 	}
 	access := accessOf(clients, status)
-	access.RevokedPeople.ResolveUsers(DefaultTimeout, func() {})
+	access.Revoked.People.ResolveUsers(DefaultTimeout, func() {})
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
-	return accesscontrol.RevocationsOfName(ctx, access, client, ""), nil
+	return access.RevocationsOfName(ctx, client, ""), nil
 }
 
 // revocationsOfIdentities returns the revocations in a status that refuse any of the identities.
 func revocationsOfIdentities(clients *identify.Directory, status []admin.ClientStatus, all []identify.Identity) (names []string) {
 	access := accessOf(clients, status)
 	for _, id := range all {
-		names = slices.Concat(names, accesscontrol.Revocations(access, &id, time.Now()), access.Renamed[id.Name()])
+		names = slices.Concat(names, access.Revocations(&id, time.Now()), access.Revoked.Renamed[id.Name()])
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -42,19 +42,20 @@ func revocationsOfIdentities(clients *identify.Directory, status []admin.ClientS
 
 // accessOf rebuilds the revocations of a running process, so that the listeners' own check can be applied.
 func accessOf(clients *identify.Directory, status []admin.ClientStatus) *accesscontrol.Access {
-	a := &accesscontrol.Access{
-		Directory: clients, Revoked: make(map[string]time.Time),
+	a := &accesscontrol.Access{Directory: clients}
+	a.Revoked = accesscontrol.Revocations{
+		Until:   make(map[string]time.Time),
 		Records: make(map[string]revocable.Record), Renamed: make(map[string][]string),
 	}
 	for _, c := range status {
 		if c.RevokedAs != "" { // only the process knows the later names of a revoked client, or of a revoked person's
-			a.Renamed[c.Name] = []string{c.RevokedAs}
+			a.Revoked.Renamed[c.Name] = []string{c.RevokedAs}
 		}
 		if c.Revoked && c.RevokedAs == "" {
-			a.Revoked[c.Name] = c.RevokedUntil
-			a.Records[c.Name] = revocable.Record(c.Covers)
+			a.Revoked.Until[c.Name] = c.RevokedUntil
+			a.Revoked.Records[c.Name] = revocable.Record(c.Covers)
 		}
 	}
-	a.RevokedPeople = clients.Revoked(a.Records)
+	a.Revoked.People = clients.Revoked(a.Revoked.Records)
 	return a
 }

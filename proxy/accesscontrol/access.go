@@ -1,7 +1,6 @@
 package accesscontrol
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/proxy/forward"
@@ -27,16 +25,8 @@ type Access struct {
 	CheckUser func(who *identify.Identity, cluster, user string) error
 	// Clients has the clients that the directory knows, by name.
 	Clients map[string]*Client
-	// Revoked says, by name, until when a client is refused. The zero time means until an operator
-	// lifts the revocation.
-	Revoked map[string]time.Time
-	// Records has the credentials that each entry of Revoked covers.
-	Records map[string]revocable.Record
-	// RevokedPeople finds the entries of Revoked that refer to a caller by an earlier name, or by their
-	// record. It may be nil, and must be made anew whenever Directory, Revoked or Renamed changes.
-	RevokedPeople *identify.RevokedPeople
-	// Renamed has, by a client's name, the entries of Revoked that are earlier names of that client.
-	Renamed map[string][]string
+	// Revoked has the revocations. It must be made anew whenever Directory changes.
+	Revoked Revocations
 	// Replaced has the names of the certificates that are refused because a later one was issued, and this host has
 	// lost its revocations. It is usually empty.
 	Replaced map[string]bool
@@ -49,7 +39,7 @@ type Access struct {
 	// Shells is notified of each exec and attach. It is required if any grant records exec sessions.
 	Shells *recording.Recorder
 
-	refusals *refusalCounts // see [CountRefusals]; if nil, each refusal has its own event
+	refusals *refusalCounts // see [Access.CountRefusals]; if nil, each refusal has its own event
 }
 
 // Client holds the grants and limits of a client. If a client represents many people, each person also has
@@ -80,7 +70,7 @@ type Seen struct {
 	last     atomic.Int64 // Unix nanoseconds
 
 	presented atomic.Pointer[[]string]        // see [Access.Presented]
-	used      atomic.Pointer[usedCredentials] // a pointer, because the released API has Seen as a comparable type
+	used      atomic.Pointer[usedCredentials] // nil until it is needed
 }
 
 func (s *Seen) note(at time.Time) {
@@ -163,35 +153,4 @@ func (a *Access) client(i *identify.Identity) *Client {
 		return client
 	}
 	return client.People.Of(i.Person)
-}
-
-// RevocationOf returns the revoked name that causes a client or CLIENT/PERSON to be refused: the name
-// itself, its client's present or earlier name, the same person's name under another client, or a name whose record
-// covers the client. It returns "" if there is none.
-func (a *Access) RevocationOf(name string, now time.Time) string {
-	client := revocable.Name(name).Client()
-	for _, revoked := range slices.Concat([]string{name, client}, a.Renamed[client], a.RevokedPeople.OfName(name)) {
-		if a.revokedName(revoked, now) {
-			return revoked
-		}
-	}
-	return a.recordCovering(name, now)
-}
-
-// recordCovering returns one of the revoked names whose records cover all of a client's matches, or "" if the
-// client has a match that is still served.
-func (a *Access) recordCovering(client string, now time.Time) (name string) {
-	for _, names := range a.RevokedPeople.OfMatches(client) {
-		i := slices.IndexFunc(names, func(name string) bool { return a.revokedName(name, now) })
-		if i < 0 {
-			return ""
-		}
-		name = names[i]
-	}
-	return name
-}
-
-func (a *Access) revokedName(name string, now time.Time) bool {
-	until, found := a.Revoked[name]
-	return found && (until.IsZero() || now.Before(until))
 }

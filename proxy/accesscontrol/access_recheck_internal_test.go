@@ -18,7 +18,7 @@ func TestATokensStreamEndsWhenItsClientBecomesAGroup(t *testing.T) {
 		return &Access{
 			Directory: directory, Clients: map[string]*Client{"dev": client},
 			Listeners: map[string]identify.Accepted{"main": accepted},
-			Revoked:   map[string]time.Time{"somebody-else": {}},
+			Revoked:   Revocations{Until: map[string]time.Time{"somebody-else": {}}},
 		}
 	}
 	token, sum := identify.NewToken()

@@ -51,8 +51,8 @@ type refusalCounts struct {
 }
 
 // CountRefusals makes repeated refusals share audit events, which [Counts.Flush] also writes. Call it before a is
-// published. It is not a method, because the methods of [Access] are public API.
-func CountRefusals(a *Access, counts *Counts) { a.refusals = &counts.refusals }
+// published.
+func (a *Access) CountRefusals(counts *Counts) { a.refusals = &counts.refusals }
 
 // auditRefusal writes the event of a refused request, or counts the request for a shared event.
 func (in *incoming) auditRefusal(reason string, a localreply.Status) {

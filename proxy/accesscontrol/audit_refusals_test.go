@@ -38,7 +38,7 @@ func (*refusingListener) Denied(*http.Request, Denial) {}
 func newRefusingListener(t *testing.T) *refusingListener {
 	l := &refusingListener{t: t, file: filepath.Join(t.TempDir(), "audit.jsonl")}
 	a := &Access{
-		Clients: make(map[string]*Client), Revoked: map[string]time.Time{"ann": {}, "bob": {}},
+		Clients: make(map[string]*Client), Revoked: Revocations{Until: map[string]time.Time{"ann": {}, "bob": {}}},
 		Listeners: map[string]identify.Accepted{"": identify.NewAccepted([]identify.Method{identify.Bearer})},
 	}
 	token := func(text string) identify.Match {
@@ -58,7 +58,7 @@ func newRefusingListener(t *testing.T) *refusingListener {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { a.Audit.Close() })
-	CountRefusals(a, &l.counts)
+	a.CountRefusals(&l.counts)
 	l.access.Store(a)
 	l.listener.Observer = l
 	l.listener.Shared = &SharedOptions{
@@ -201,9 +201,9 @@ func TestRefusalsNameEachRevocationInForce(t *testing.T) {
 	l := newRefusingListener(t)
 	a := l.access.Load()
 	token := a.Directory.NameOfToken("ann-1")
-	a.Revoked["deleted"] = time.Time{}
-	a.Revoked[token] = time.Unix(1, 0)
-	a.RevokedPeople = a.Directory.Revoked(map[string]revocable.Record{"deleted": revocable.Record(token)})
+	a.Revoked.Until["deleted"] = time.Time{}
+	a.Revoked.Until[token] = time.Unix(1, 0)
+	a.Revoked.People = a.Directory.Revoked(map[string]revocable.Record{"deleted": revocable.Record(token)})
 	for i, c := range []struct{ token, want string }{{"ann-1", "ann, deleted"}, {"ann-2", "ann"}, {"eve-1", ""}} {
 		l.send(1, refusedCall{token: c.token})
 		if got := l.annotations()[i]["kuberelay/revocations"]; got != c.want {

@@ -49,14 +49,15 @@ func TestARevokedGroupLeavesItsPeopleTheirOtherClusters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a := &Access{Directory: d, Clients: map[string]*Client{}, Revoked: map[string]time.Time{}, Listeners: map[string]identify.Accepted{"": byUID}}
+		a := &Access{Directory: d, Clients: map[string]*Client{}, Listeners: map[string]identify.Accepted{"": byUID}}
+		a.Revoked.Until = map[string]time.Time{}
 		for _, g := range groups {
 			client := &Client{Name: g.Name, Grants: map[string]*Grant{g.Purposes[0]: {}}}
 			client.People = NewPeople(client, new(Counts), limit.Config{})
 			a.Clients[g.Name] = client
 		}
 		for name := range strings.FieldsSeq(c.revoked) {
-			a.Revoked[name] = time.Time{}
+			a.Revoked.Until[name] = time.Time{}
 		}
 		l := &Listener{Observer: ignoredDenials{}, Shared: &SharedOptions{
 			Access: new(atomic.Pointer[Access]), Enrolling: twoClusters{},

@@ -104,7 +104,7 @@ func TestAnOpenRequestIsCheckedAgainstEachNewGeneration(t *testing.T) {
 		want   flight.CloseReason
 	}{
 		"nothing has changed":   {func(*Access, *Grant) {}, ""},
-		"the client is revoked": {func(a *Access, _ *Grant) { a.Revoked = map[string]time.Time{"dev": {}} }, flight.CloseRevoked},
+		"the client is revoked": {func(a *Access, _ *Grant) { a.Revoked.Until = map[string]time.Time{"dev": {}} }, flight.CloseRevoked},
 		"the client is removed": {func(a *Access, _ *Grant) { a.Clients = nil }, flight.CloseRemoved},
 		"its token is replaced": {func(a *Access, _ *Grant) { a.Directory = directoryOf(t, otherSum) }, flight.CloseRemoved},
 		"its grant is removed":  {func(a *Access, _ *Grant) { a.Clients["dev"].Grants = nil }, flight.CloseRemoved},

@@ -124,8 +124,8 @@ func accessOfEachKind(b *testing.B, issuer *fakeissuer.Issuer) *accesscontrol.Ac
 
 // withRevocations revokes 10,000 names, of which none refuses the benchmark's callers.
 func withRevocations(a accesscontrol.Access, issuer string, ca *x509.Certificate) *accesscontrol.Access {
-	a.Revoked = make(map[string]time.Time)
-	a.Records = make(map[string]revocable.Record)
+	a.Revoked.Until = make(map[string]time.Time)
+	a.Revoked.Records = make(map[string]revocable.Record)
 	for i := range 10_000 {
 		user := fmt.Sprint("leaver-", i)
 		name := []string{
@@ -133,12 +133,12 @@ func withRevocations(a accesscontrol.Access, issuer string, ca *x509.Certificate
 			fmt.Sprintf("certificate:%x", 1<<32+i), identify.NameOfSubject(issuer, user),
 			revocable.Cutoff{Holder: revocable.HolderOf(user, ca), Time: time.Now()}.Name().String(),
 		}[i%7]
-		a.Revoked[name] = time.Time{}
-		a.Records[name] = a.Directory.Record(name, "")
+		a.Revoked.Until[name] = time.Time{}
+		a.Revoked.Records[name] = a.Directory.Record(name, "")
 	}
 	reissued := revocable.Cutoff{Holder: revocable.HolderOf("ann", ca), Time: time.Unix(0, 0)}.Name().String()
-	a.Revoked[reissued] = time.Time{}
-	a.Records[reissued] = ""
-	a.RevokedPeople = a.Directory.Revoked(a.Records)
+	a.Revoked.Until[reissued] = time.Time{}
+	a.Revoked.Records[reissued] = ""
+	a.Revoked.People = a.Directory.Revoked(a.Revoked.Records)
 	return &a
 }

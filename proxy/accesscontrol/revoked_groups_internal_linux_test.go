@@ -48,7 +48,7 @@ func withOwnClient(t *testing.T, script string) (l *Listener, lookedUp string) {
 
 func publishRevocation(l *Listener, name string, until time.Time) {
 	next := *l.Shared.Access.Load()
-	next.Revoked = map[string]time.Time{name: until}
+	next.Revoked.Until = map[string]time.Time{name: until}
 	l.Shared.Access.Store(&next)
 }
 

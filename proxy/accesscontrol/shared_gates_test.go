@@ -117,7 +117,9 @@ func TestRequestsAtTheGatesAreCheckedAgainstAChange(t *testing.T) {
 		code   int
 		reason flight.CloseReason
 	}{
-		"a revocation":               {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { a.Revoked = map[string]time.Time{"alice": {}} }, 401, flight.CloseRevoked},
+		"a revocation": {func(a *accesscontrol.Access, _ *accesscontrol.Grant) {
+			a.Revoked.Until = map[string]time.Time{"alice": {}}
+		}, 401, flight.CloseRevoked},
 		"a client that is removed":   {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { clear(a.Clients) }, 401, flight.CloseRemoved},
 		"a grant that is removed":    {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { clear(a.Clients["alice"].Grants) }, 401, flight.CloseRemoved},
 		"a listener that is removed": {func(a *accesscontrol.Access, _ *accesscontrol.Grant) { clear(a.Listeners) }, 401, flight.CloseRemoved},
@@ -127,7 +129,7 @@ func TestRequestsAtTheGatesAreCheckedAgainstAChange(t *testing.T) {
 		"another user":               {func(_ *accesscontrol.Access, g *accesscontrol.Grant) { g.As = as }, 403, flight.ClosePolicy},
 		"nothing that concerns it":   {nil, 503, ""},
 		"a revocation that has ended": {func(a *accesscontrol.Access, _ *accesscontrol.Grant) {
-			a.Revoked = map[string]time.Time{"alice": time.Now().Add(-time.Hour)}
+			a.Revoked.Until = map[string]time.Time{"alice": time.Now().Add(-time.Hour)}
 		}, 503, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

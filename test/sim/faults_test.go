@@ -81,7 +81,7 @@ var mutants = []mutant{
 	// Identities.
 	{
 		"a revoked client can go on calling",
-		"proxy/accesscontrol/access.go", "return found && (until", "return found && !planted(@) && (until",
+		"proxy/accesscontrol/access_revocations.go", "return found && (until", "return found && !planted(@) && (until",
 		"request without a right",
 	},
 	{

@@ -131,8 +131,8 @@ func (e *encoder) decisionItems(a *accesscontrol.Access, s decision.State, at ti
 
 func revocations(a *accesscontrol.Access, s decision.State, at time.Time) (all []revocation) {
 	laterNames := make(map[string][]string)
-	for _, client := range slices.Sorted(maps.Keys(a.Renamed)) {
-		for _, earlier := range a.Renamed[client] {
+	for _, client := range slices.Sorted(maps.Keys(a.Revoked.Renamed)) {
+		for _, earlier := range a.Revoked.Renamed[client] {
 			laterNames[earlier] = append(laterNames[earlier], client)
 		}
 	}

@@ -75,7 +75,10 @@ func TestARevocationIsRecordedFromItsStartToItsExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := start(t, t.TempDir())
 		until := time.Now().Add(1500 * time.Millisecond)
-		p.Published(&accesscontrol.Access{Renamed: map[string][]string{"robert": {"bob"}}, Replaced: map[string]bool{"certificate:1": true}},
+		p.Published(&accesscontrol.Access{
+			Revoked:  accesscontrol.Revocations{Renamed: map[string][]string{"robert": {"bob"}}},
+			Replaced: map[string]bool{"certificate:1": true},
+		},
 			decision.State{Revoked: []decision.Revocation{{Client: "bob", Until: until, Covers: "token:3fa9c1d2 match:canary complete"}}},
 			false, operator.Identity{Host: "second"})
 		time.Sleep(3 * time.Second)

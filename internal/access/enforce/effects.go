@@ -80,7 +80,7 @@ func (e *Enforcer) similar(name string) string {
 		theirs := a.Directory.Unprefixed(caller)
 		return theirs == bare || !strings.EqualFold(theirs, bare)
 	})
-	for _, caller := range slices.Concat(spellings, a.Directory.OtherAddresses(a.Records[name])) {
+	for _, caller := range slices.Concat(spellings, a.Directory.OtherAddresses(a.Revoked.Records[name])) {
 		if a.RevocationOf(caller, time.Now()) == "" {
 			return caller
 		}
@@ -93,8 +93,8 @@ func (e *Enforcer) similar(name string) string {
 func (e *Enforcer) otherAccount(name string) string {
 	a := e.o.Access.Load()
 	uid, isUID := revocable.Name(name).UID()
-	recorded := revocable.Accounts(a.Records[name])
-	if !isUID || len(recorded) == 0 || a.RevokedPeople.SparesNumber(name) {
+	recorded := revocable.Accounts(a.Revoked.Records[name])
+	if !isUID || len(recorded) == 0 || a.Revoked.People.SparesNumber(name) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupWaitOfDecision)

@@ -181,11 +181,12 @@ func (e *Enforcer) deciderOf(changes []decision.Change) operator.Identity {
 // publish adds the current revocations to the access rules, activates them, and ends the requests that they
 // do not allow. It returns the number of requests ended. adopted and by are for [accessrecord.Recorder.Published].
 func (e *Enforcer) publish(a *accesscontrol.Access, adopted bool, by operator.Identity) (ended int) {
-	a.Revoked = e.o.Store.Revocations()
+	until := e.o.Store.Revocations()
 	state := e.o.Store.Snapshot()
-	a.Records = state.Records()
-	a.RevokedPeople = a.Directory.Revoked(a.Records)
-	a.Renamed = e.renamed(state.Revoked)
+	records := state.Records()
+	a.Revoked = accesscontrol.Revocations{
+		Until: until, Records: records, People: a.Directory.Revoked(records), Renamed: e.renamed(state.Revoked),
+	}
 	a.Replaced = e.replaced
 	e.o.Access.Store(a)
 	e.o.Recorder.Published(a, state, adopted, by)

@@ -23,7 +23,7 @@ func (h *host) want(when string, callers []credential, served ...bool) {
 		got = append(got, h.serves(c))
 	}
 	if !slices.Equal(got, served) {
-		h.t.Errorf("%s, served are %v, want %v; the records are %q", when, got, served, h.o.Access.Load().Records)
+		h.t.Errorf("%s, served are %v, want %v; the records are %q", when, got, served, h.o.Access.Load().Revoked.Records)
 	}
 }
 

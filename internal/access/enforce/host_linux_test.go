@@ -157,7 +157,7 @@ func (h *host) upgrade(cfg config.Configuration, revoked ...string) {
 	h.restart(cfg)
 }
 
-func (h *host) revoked() []string { return slices.Sorted(maps.Keys(h.o.Access.Load().Revoked)) }
+func (h *host) revoked() []string { return slices.Sorted(maps.Keys(h.o.Access.Load().Revoked.Until)) }
 
 // credential is what a request presents.
 type credential struct {

@@ -110,7 +110,7 @@ func (index *matchIndex) follow(d *identify.Directory, r decision.Revocation, en
 	return record
 }
 
-// renamed returns the value of [accesscontrol.Access.Renamed]. The caller holds the lock on decisions.
+// renamed returns the value of [accesscontrol.Revocations.Renamed]. The caller holds the lock on decisions.
 func (e *Enforcer) renamed(revoked []decision.Revocation) map[string][]string {
 	earlier := make(map[string][]string)
 	for _, r := range revoked {

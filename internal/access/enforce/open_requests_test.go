@@ -159,7 +159,7 @@ func TestARenamedClientIsRevokedUnderItsNewName(t *testing.T) {
 	e.revoke("ann")
 	e.reload(clientWithToken("anne", annSum), clientWithToken("robert", bobSum))
 	for name, want := range map[string]bool{"anne": true, "robert": false} {
-		if _, got := e.o.Access.Load().Revoked[name]; got != want {
+		if _, got := e.o.Access.Load().Revoked.Until[name]; got != want {
 			t.Errorf("%s is revoked: %t", name, got)
 		}
 	}

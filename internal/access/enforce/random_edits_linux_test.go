@@ -118,7 +118,7 @@ func (s *scenario) run() {
 		s.check(h)
 		recorded := s.target == "person" || s.target == "client" && s.kind.recorded
 		if (recorded || !s.onlyRecord) && h.serves(s.kind.credential("kr-ann", "kr-ann")) {
-			s.t.Fatalf("%s is served; the records are %q", name, h.o.Access.Load().Records)
+			s.t.Fatalf("%s is served; the records are %q", name, h.o.Access.Load().Revoked.Records)
 		}
 	}
 	for _, r := range h.o.Store.Snapshot().Revoked {
@@ -136,7 +136,7 @@ func (s *scenario) check(h *host) {
 	if s.target == "person" && s.kind.group { // her CA or issuer has moved her, and another has her group
 		callers = append(callers, [2]string{"kr-ann", "kr-cid"}, [2]string{"kr-dan", "kr-ann"})
 	}
-	records := h.o.Access.Load().Records
+	records := h.o.Access.Load().Revoked.Records
 	for _, caller := range callers {
 		user, group := caller[0], caller[1]
 		client := s.clients[slices.IndexFunc(s.clients, func(c clientModel) bool { return slices.Contains(c.users, group) })]
@@ -147,7 +147,7 @@ func (s *scenario) check(h *host) {
 			isTheirs := func(e revocable.Entry) bool { return e.Name == s.kind.recordedName(user) }
 			byRecord = byRecord || slices.ContainsFunc(record.Entries(), isTheirs)
 		}
-		byEarlierName := len(h.o.Access.Load().Renamed[client.name]) > 0
+		byEarlierName := len(h.o.Access.Load().Revoked.Renamed[client.name]) > 0
 		if byEarlierName && !s.hadRevoked[user] {
 			s.t.Fatalf("the bystander %s has inherited a revocation; the records are %q", user, records)
 		}

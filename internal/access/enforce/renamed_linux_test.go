@@ -98,7 +98,7 @@ func TestWhomARevocationRefusesAfterAnEdit(t *testing.T) {
 				}
 				for caller := range strings.FieldsSeq(c.refused + " " + c.served) {
 					if want := slices.Contains(strings.Fields(c.served), caller); h.serves(callers[caller]) != want {
-						t.Errorf("%s is served: %t; the records are %q", caller, !want, h.o.Access.Load().Records)
+						t.Errorf("%s is served: %t; the records are %q", caller, !want, h.o.Access.Load().Revoked.Records)
 					}
 				}
 				for _, name := range h.revoked() {
@@ -129,7 +129,7 @@ func TestUndoingAnEditLetsANamesakeBackIn(t *testing.T) {
 	}
 	h.reload(of(people("dev", "a-", corp), guests))
 	if h.serves(login(corpIssuer, "ann", "dev")) || !h.serves(login(partnerIssuer, "ann", "guests")) {
-		t.Errorf("the records are %q", h.o.Access.Load().Records)
+		t.Errorf("the records are %q", h.o.Access.Load().Revoked.Records)
 	}
 }
 
@@ -140,16 +140,16 @@ func TestARevokedPersonIsRefusedAtTheNewIssuerOfTheirRenamedClient(t *testing.T)
 	h.revoke("dev/a-ann", time.Time{})
 	h.reload(of(people("eng", "a-", corp), people("dev", "p-", partner)))
 	if h.serves(login(corpIssuer, "ann", "dev")) || !h.serves(login(partnerIssuer, "ann", "dev")) {
-		t.Errorf("after another client has taken the old name, the records are %q", h.o.Access.Load().Records)
+		t.Errorf("after another client has taken the old name, the records are %q", h.o.Access.Load().Revoked.Records)
 	}
 	h.reload(of(people("eng", "a-", corp), people("guests", "p-", partner)))
 	if !h.serves(login(partnerIssuer, "ann", "dev")) {
-		t.Errorf("after that client has been renamed too, the records are %q", h.o.Access.Load().Records)
+		t.Errorf("after that client has been renamed too, the records are %q", h.o.Access.Load().Revoked.Records)
 	}
 	h.reload(of(people("staff", "b-", corp)))
 	h.restart(of(people("staff", "c-", partner)))
 	if h.serves(login(partnerIssuer, "ann", "dev")) || !h.serves(login(partnerIssuer, "ben", "dev")) {
-		t.Errorf("after the change of the issuer, the records are %q", h.o.Access.Load().Records)
+		t.Errorf("after the change of the issuer, the records are %q", h.o.Access.Load().Revoked.Records)
 	}
 }
 
@@ -163,7 +163,7 @@ func TestARepeatedRevocationRecordsAPersonInANewSource(t *testing.T) {
 	h.revoke("dev/a-ann", time.Time{})
 	h.restart(of(dev, people("sso", "b-", corp)))
 	if h.serves(login(issuer, "ann", "dev")) || !h.serves(login(issuer, "ben", "dev")) {
-		t.Errorf("the records are %q", h.o.Access.Load().Records)
+		t.Errorf("the records are %q", h.o.Access.Load().Revoked.Records)
 	}
 }
 
@@ -178,7 +178,7 @@ func TestOnlyARepeatedRevocationAddsToTheRecordOfAClient(t *testing.T) {
 		}
 		h.restart(clients(single("one", first), single("two", second)))
 		if h.serves(bearer("first", "")) || h.serves(bearer("second", "")) == repeated {
-			t.Errorf("repeated: %t; the records are %q", repeated, h.o.Access.Load().Records)
+			t.Errorf("repeated: %t; the records are %q", repeated, h.o.Access.Load().Revoked.Records)
 		}
 		if got := h.o.Access.Load().RevocationOf("one", time.Now()); got != "ci" {
 			t.Errorf("the status has %q as the revocation of the renamed client", got)
@@ -192,7 +192,7 @@ func TestAClientThatIsRevokedAfterItsRemovalHasItsRecord(t *testing.T) {
 	h.reload(clients(group))
 	h.revoke("bob", time.Time{})
 	if h.serves(certificate("bob@example.org", "dev")) {
-		t.Errorf("he is served through the group; the records are %q", h.o.Access.Load().Records)
+		t.Errorf("he is served through the group; the records are %q", h.o.Access.Load().Revoked.Records)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestARevokedClientIsRevokedUnderItsNewName(t *testing.T) {
 			t.Fatal(err)
 		}
 		e.Adopt(&config.Configuration{Clients: c.next}, *o.Access.Load(), nil)
-		revoked := o.Access.Load().Revoked
+		revoked := o.Access.Load().Revoked.Until
 		if got := slices.Sorted(maps.Keys(revoked)); !slices.Equal(got, c.want) || !revoked[got[len(got)-1]].Equal(until) {
 			t.Errorf("%s: revoked are %v, want %q until %v", name, revoked, c.want, until)
 		}

@@ -18,13 +18,13 @@ var groupLookupGuard = guard.At("members of revoked groups")
 // client, nobody has looked up their groups yet. It returns after wait at the latest. Each lookup has its
 // own timeout, and takes effect when it ends.
 func (e *Enforcer) endRevokedMembers(a *accesscontrol.Access, wait time.Duration) {
-	if !accesscontrol.RevokesUnixGroup(a, time.Now()) {
+	if !a.RevokesUnixGroup(time.Now()) {
 		return
 	}
 	var lookups sync.WaitGroup
 	for _, who := range e.unixCallers() {
 		groupLookupGuard.GoIn(&lookups, func() {
-			if accesscontrol.RevokedAfterLookup(context.Background(), a, &who) {
+			if a.RevokedAfterLookup(context.Background(), &who) {
 				e.recheck()
 			}
 		})

@@ -15,7 +15,7 @@ const (
 func (e *Enforcer) resolveRevoked(wait time.Duration) {
 	if a := e.o.Access.Load(); a != nil {
 		deadline := time.Now().Add(wait)
-		a.RevokedPeople.ResolveUsers(wait, e.recheck)
+		a.Revoked.People.ResolveUsers(wait, e.recheck)
 		e.endRevokedMembers(a, time.Until(deadline))
 	}
 }

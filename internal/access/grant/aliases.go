@@ -109,21 +109,21 @@ func (all Aliases) RevocationOf(a Approver) string {
 	names := slices.Clone(people)
 	for _, name := range people {
 		client := revocable.Name(name).Client()
-		names = slices.Concat(names, []string{client}, all.access.Renamed[client], all.of(name))
-		names = append(names, revocationsOf(all.access.RevokedPeople, name)...)
+		names = slices.Concat(names, []string{client}, all.access.Revoked.Renamed[client], all.of(name))
+		names = append(names, revocationsOf(all.access.Revoked.People, name)...)
 	}
 	if a.uid != nil {
 		names = append(names, revocable.OfUID(*a.uid).String())
 	}
-	for _, revoked := range slices.Sorted(maps.Keys(all.access.Revoked)) {
-		until := all.access.Revoked[revoked]
+	for _, revoked := range slices.Sorted(maps.Keys(all.access.Revoked.Until)) {
+		until := all.access.Revoked.Until[revoked]
 		expired := !until.IsZero() && !time.Now().Before(until)
 		switch name := revocable.Name(revoked); {
 		case expired, name.Kind() == revocable.Token, name.Kind() == revocable.Certificate:
 			continue
-		case slices.Contains(names, revoked) && !all.access.RevokedPeople.SparesNumber(revoked),
+		case slices.Contains(names, revoked) && !all.access.Revoked.People.SparesNumber(revoked),
 			!name.IsCredential() && all.access.Directory.MayBe(a.Operator, revoked),
-			recordNames(name, all.access.Records[revoked], a.Name):
+			recordNames(name, all.access.Revoked.Records[revoked], a.Name):
 			return revoked
 		}
 	}

@@ -29,8 +29,8 @@ func TestAnApproverIsRevokedWheneverTheirListedNameIsRefused(t *testing.T) {
 		"ops/corp:ann":        false,
 		"ops":                 false,
 	} {
-		access := &accesscontrol.Access{Directory: d, Revoked: map[string]time.Time{revoked: {}}}
-		access.RevokedPeople = d.RevokedPeople(maps.Keys(access.Revoked))
+		access := &accesscontrol.Access{Directory: d, Revoked: accesscontrol.Revocations{Until: map[string]time.Time{revoked: {}}}}
+		access.Revoked.People = d.RevokedPeople(maps.Keys(access.Revoked.Until))
 		if refused := access.RevocationOf("dev/corp:robert", time.Now()) != ""; refused != want {
 			t.Errorf("with %s revoked, the person is refused: %v, want %v", revoked, refused, want)
 		}

@@ -119,7 +119,7 @@ func (h *host) revoke(name string) {
 		err := h.store.Revoke(name, time.Time{}, "")
 		h.EndRevoked(name)
 		next := *h.access.Load()
-		next.Revoked = h.store.Revocations()
+		next.Revoked.Until = h.store.Revocations()
 		h.access.Store(&next)
 		return errors.Join(err, h.o.Commit())
 	}))

@@ -13,8 +13,8 @@ func (h *host) revokeWithRecord(name string, covers revocable.Record) {
 	h.t.Helper()
 	must(h.t, h.store.RevokeAll([]decision.Revocation{{Client: name, Covers: covers}}))
 	next := *h.access.Load()
-	next.Records = h.store.Snapshot().Records()
-	next.RevokedPeople = next.Directory.Revoked(next.Records)
+	next.Revoked.Records = h.store.Snapshot().Records()
+	next.Revoked.People = next.Directory.Revoked(next.Revoked.Records)
 	h.access.Store(&next)
 	h.revoke(name)
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/access/grant"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
 // Lift ends a revocation on behalf of the embedding program.
@@ -55,7 +54,7 @@ func (s *Service) remaining(ctx context.Context, lifted []string, records map[st
 	ctx, cancel := context.WithTimeout(ctx, remainingTimeout)
 	defer cancel()
 	for _, name := range lifted {
-		names = append(names, accesscontrol.RevocationsOfName(ctx, s.o.Access.Load(), name, records[name])...)
+		names = append(names, s.o.Access.Load().RevocationsOfName(ctx, name, records[name])...)
 		names = append(names, s.cutoffsOf(revocable.Name(name))...)
 	}
 	slices.Sort(names)
@@ -68,7 +67,7 @@ func (s *Service) cutoffsOf(certificate revocable.Name) (names []string) {
 	if leaf == nil {
 		return nil
 	}
-	for name := range s.o.Access.Load().Revoked {
+	for name := range s.o.Access.Load().Revoked.Until {
 		if cutoff, is := revocable.CutoffOf(revocable.Name(name)); is && cutoff.Covers(leaf, ca) && s.o.Store.IsRevoked(name) {
 			names = append(names, name)
 		}

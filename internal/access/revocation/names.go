@@ -69,7 +69,7 @@ func (s *Service) matchable(ctx context.Context, name string) error {
 	known := s.o.Aliases()
 	access := s.o.Access.Load()
 	d := access.Directory
-	if _, revoked := access.Revoked[name]; revoked {
+	if _, revoked := access.Revoked.Until[name]; revoked {
 		return nil
 	}
 	if uid, is := revocable.Name(name).UID(); is {

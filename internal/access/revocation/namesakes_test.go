@@ -17,7 +17,7 @@ func group(name, issuer string) config.Client {
 }
 
 func (s *Service) revokedNames() string {
-	return strings.Join(slices.Sorted(maps.Keys(s.o.Access.Load().Revoked)), ", ")
+	return strings.Join(slices.Sorted(maps.Keys(s.o.Access.Load().Revoked.Until)), ", ")
 }
 
 func TestWhomTheNameOfAClientRevokes(t *testing.T) {
@@ -77,7 +77,7 @@ func TestTheNameOfAClientNeverWeakensASeparateRevocationOfItsUser(t *testing.T) 
 				_, err := s.Order(t.Context(), o)
 				wantError(t, err, "")
 			}
-			if until, revoked := s.o.Access.Load().Revoked["data/ann"]; revoked != c.revoked || !until.Equal(c.until) {
+			if until, revoked := s.o.Access.Load().Revoked.Until["data/ann"]; revoked != c.revoked || !until.Equal(c.until) {
 				t.Errorf("revoked: %t, until %v, want %t, %v", revoked, until, c.revoked, c.until)
 			}
 		})

@@ -61,7 +61,7 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	resolver := s.newNameResolver(ctx)
 	names := resolver.resolve(typed, o.Lift)
 	before := s.active(typed)
-	records := s.o.Access.Load().Records
+	records := s.o.Access.Load().Revoked.Records
 	done, err := s.order(ctx, o, names[0])
 	client := s.o.Aliases().Client(typed)
 	if client != nil { // only now, so that a client's revocation never waits for the system's user database

@@ -84,7 +84,7 @@ func wantError(t *testing.T, err error, want string) {
 }
 
 func (s *Service) refuses(name string) bool {
-	_, revoked := s.o.Access.Load().Revoked[name]
+	_, revoked := s.o.Access.Load().Revoked.Until[name]
 	return revoked
 }
 
@@ -129,7 +129,7 @@ func TestAnOrderReportsWhatItHasNotChanged(t *testing.T) {
 	}
 	wantError(t, s.Lift("gust"), "there is no client")
 	if wantError(t, s.Lift("dev/ann"), ""); s.refuses("dev/ann") || s.refuses("dev") {
-		t.Errorf("still revoked: %v", s.o.Access.Load().Revoked)
+		t.Errorf("still revoked: %v", s.o.Access.Load().Revoked.Until)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestOperatorsWhoMayLiftARevocation(t *testing.T) {
 				o.Client, o.Users, o.Record = "guest", []uint32{c.user}, func() error { return c.record }
 				_, err = s.Order(t.Context(), o)
 				wantError(t, err, c.refused)
-				if until, revoked := s.o.Access.Load().Revoked["guest"]; (revoked && until.IsZero()) != (c.refused != "") {
+				if until, revoked := s.o.Access.Load().Revoked.Until["guest"]; (revoked && until.IsZero()) != (c.refused != "") {
 					t.Errorf("revoked: %t, until %v", revoked, until)
 				}
 			})
@@ -187,7 +187,7 @@ func TestARemovedClientCanBeRevoked(t *testing.T) {
 	t.Run("since the process started", func(t *testing.T) {
 		s := hadAnn(newService(t))
 		if done := order(s, admin.RevokeOrder{Client: "ann"}); done.Client != "ann" || !s.refuses("ann") {
-			t.Errorf("%+v; revoked: %v", done, s.o.Access.Load().Revoked)
+			t.Errorf("%+v; revoked: %v", done, s.o.Access.Load().Revoked.Until)
 		}
 		if order(s, admin.RevokeOrder{Client: "ann", Lift: true}); s.refuses("ann") {
 			t.Error("the revocation was not lifted")
@@ -203,10 +203,10 @@ func TestARemovedClientCanBeRevoked(t *testing.T) {
 			Grants: []config.Grant{{Impersonate: auth.Impersonation{User: "ann"}}},
 		}))
 		if done := order(s, admin.RevokeOrder{Client: "ann"}); !s.refuses("ann") || !s.refuses("laptop") {
-			t.Errorf("%+v; revoked: %v", done, s.o.Access.Load().Revoked)
+			t.Errorf("%+v; revoked: %v", done, s.o.Access.Load().Revoked.Until)
 		}
-		if order(s, admin.RevokeOrder{Client: "ann", Lift: true}); len(s.o.Access.Load().Revoked) > 0 {
-			t.Errorf("revoked after the lift: %v", s.o.Access.Load().Revoked)
+		if order(s, admin.RevokeOrder{Client: "ann", Lift: true}); len(s.o.Access.Load().Revoked.Until) > 0 {
+			t.Errorf("revoked after the lift: %v", s.o.Access.Load().Revoked.Until)
 		}
 	})
 	t.Run("with the person in a group, for the hosts that still have the client", func(t *testing.T) {
@@ -215,10 +215,10 @@ func TestARemovedClientCanBeRevoked(t *testing.T) {
 			Grants: []config.Grant{{Impersonate: auth.Impersonation{User: header.PersonMark}}},
 		}))
 		if order(s, admin.RevokeOrder{Client: "ann"}); !s.o.Store.IsRevoked("ann") || !s.o.Store.IsRevoked("team/ann") {
-			t.Errorf("revoked: %v", s.o.Access.Load().Revoked)
+			t.Errorf("revoked: %v", s.o.Access.Load().Revoked.Until)
 		}
-		if order(s, admin.RevokeOrder{Client: "ann", Lift: true}); len(s.o.Access.Load().Revoked) > 0 {
-			t.Errorf("revoked after the lift: %v", s.o.Access.Load().Revoked)
+		if order(s, admin.RevokeOrder{Client: "ann", Lift: true}); len(s.o.Access.Load().Revoked.Until) > 0 {
+			t.Errorf("revoked after the lift: %v", s.o.Access.Load().Revoked.Until)
 		}
 	})
 	t.Run("again, if only a hash of its name is known", func(t *testing.T) {

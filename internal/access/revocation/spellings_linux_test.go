@@ -48,7 +48,7 @@ func TestAUnixUserIsRevokedAndLiftedInAnySpelling(t *testing.T) {
 		"mixed/c:broken":   {"mixed/c:broken", "exit status 1"},
 	} {
 		s := withDirectory(t)
-		revoked := func() string { return strings.Join(slices.Sorted(maps.Keys(s.o.Access.Load().Revoked)), " ") }
+		revoked := func() string { return strings.Join(slices.Sorted(maps.Keys(s.o.Access.Load().Revoked.Until)), " ") }
 		_, err := s.Order(t.Context(), admin.RevokeOrder{Client: typed})
 		if wantError(t, err, want.err); revoked() != want.revoked {
 			t.Errorf("%s revokes %q, want %q", typed, revoked(), want.revoked)

@@ -53,9 +53,9 @@ func withFirst(name string, names []string) []string {
 // merely has such a person's credential, because it may have others too.
 func (s *Service) revokedFor(all []string) (names []string) {
 	a := s.o.Access.Load()
-	for _, revoked := range slices.Sorted(maps.Keys(a.Revoked)) {
+	for _, revoked := range slices.Sorted(maps.Keys(a.Revoked.Until)) {
 		applies := func(one string) bool {
-			byRecord := revocable.Name(revoked).IsPerson() && slices.Contains(a.RevokedPeople.OfName(one), revoked)
+			byRecord := revocable.Name(revoked).IsPerson() && slices.Contains(a.Revoked.People.OfName(one), revoked)
 			return byRecord || s.covers([]string{revoked}, one)
 		}
 		if slices.ContainsFunc(all, applies) {

@@ -47,7 +47,7 @@ func TestAUserOfTheClusterIsRevokedAndLifted(t *testing.T) {
 				if (err != nil) != (c.want == "") || err == nil && strings.TrimSuffix(done.Client+", "+done.Also, ", ") != c.want {
 					t.Errorf("lift: %t: %+v, %v, want %q", lift, done, err, c.want)
 				}
-				if got := strings.Join(slices.Sorted(maps.Keys(s.o.Access.Load().Revoked)), ", "); lift && got != "" || !lift && got != c.want {
+				if got := strings.Join(slices.Sorted(maps.Keys(s.o.Access.Load().Revoked.Until)), ", "); lift && got != "" || !lift && got != c.want {
 					t.Errorf("lift: %t: revoked are %q", lift, got)
 				}
 			}

@@ -118,7 +118,7 @@ func (g *generation) disagreement(credential string) string {
 		return ""
 	}
 	for _, c := range g.clusters {
-		if accepting, refusing := forward.Dispute(c.Route(), g.credentials[credential].live); refusing != nil {
+		if accepting, refusing := c.Route().Dispute(g.credentials[credential].live); refusing != nil {
 			return "the API servers of cluster " + c.Config().Name + " disagree: accepted by " + message.List(accepting) +
 				", but not by " + message.List(refusing)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/credcheck"
-	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // maxTriedUsers bounds the requests of one check, which is repeated every second.
@@ -28,7 +27,7 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 	route := g.cluster(use.Cluster).Route()
 	credential := g.credentials[use.Credential].live
 	for _, as := range users {
-		if forbidden, err := forward.ForbidsActingAs(ctx, route, credential, as); !forbidden {
+		if forbidden, err := route.ForbidsActingAs(ctx, credential, as); !forbidden {
 			return false, err
 		}
 	}
@@ -52,7 +51,7 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 		return false, err
 	}
 	// Try again, in case the earlier attempts were forbidden only because the server was starting.
-	return forward.ForbidsActingAs(ctx, route, credential, users[0])
+	return route.ForbidsActingAs(ctx, credential, users[0])
 }
 
 // usersToTry returns up to maxTriedUsers users that a credential impersonates, and whether that list is complete.

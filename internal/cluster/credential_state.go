@@ -9,7 +9,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
-	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // AuthorityExpiry returns the dates of the kubeconfig's CA, which are zero if the system's CAs are used.
@@ -66,7 +65,7 @@ func (c *Cluster) CredentialState() CredentialState {
 // requestWasRefused reports whether the latest request has recently got a 401 for the credential that is still in use.
 // One from before the given time does not count: the health checks have recovered since, as after a revocation is lifted.
 func (c *Cluster) requestWasRefused(after time.Time) bool {
-	refused, at := forward.LastRefusal(c.route)
+	refused, at := c.route.LastRefusal()
 	if time.Since(at) >= failureShownFor || at.Before(after) {
 		return false
 	}

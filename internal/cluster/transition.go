@@ -12,7 +12,6 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
-	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // class returns the balancer's class for a health state. A server that refuses the probe's
@@ -52,7 +51,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 		m.record.SetDown(t.To == health.Down)
 	}
 	c.members.mu.Unlock()
-	forward.StateChanged(c.route, t.ID)
+	c.route.StateChanged(t.ID)
 	c.progress.send()
 	c.router.wake.Send()
 	if t.To == health.Ready {

@@ -12,7 +12,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testnet"
-	"github.com/kuberelay/kuberelay/proxy/forward"
 )
 
 // anonymous stands for a configured credential, but has leases that may be sent over plain HTTP.
@@ -28,7 +27,7 @@ func withCredential(c *compared) (refusing func() string) {
 	credential := new(auth.Credential)
 	c.with = anonymous{credential: credential}
 	return func() string {
-		_, ids := forward.Dispute(c.Cluster, credential)
+		_, ids := c.Cluster.Dispute(credential)
 		return strings.ReplaceAll(strings.Join(ids, ""), ":80", "")
 	}
 }

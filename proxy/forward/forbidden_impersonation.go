@@ -43,7 +43,7 @@ func (x *exchange) deniedImpersonator(resp *http.Response) Impersonator {
 }
 
 // ForbidsActingAs checks whether a cluster forbids a credential to impersonate a user.
-func ForbidsActingAs(ctx context.Context, c *Cluster, with Credentials, as *header.As) (bool, error) {
+func (c *Cluster) ForbidsActingAs(ctx context.Context, with Credentials, as *header.As) (bool, error) {
 	got, err := Call{Method: http.MethodGet, Path: "/api", Header: func(h http.Header, l *auth.Lease, scheme string) {
 		header.RebuildShared(h, http.Header{}, l.Header(), header.SharedOptions{
 			As: as, DefaultUserAgent: c.UserAgent, SchemeHTTP: scheme == "http",

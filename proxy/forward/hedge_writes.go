@@ -53,7 +53,7 @@ func (l *lostHedges) snapshot() []lostHedge {
 
 // StateChanged ends the wait of the writes that were about to go to an upstream. Call it once the balancer
 // knows the upstream's new state.
-func StateChanged(c *Cluster, upstream string) {
+func (c *Cluster) StateChanged(upstream string) {
 	for _, lost := range c.lostHedges.snapshot() {
 		if lost.upstream == upstream {
 			lost.settle()

@@ -66,7 +66,7 @@ func TestAWriteWaitsForTheServerThatLostItsClientsHedge(t *testing.T) {
 				time.AfterFunc(test.responds, func() { close(respond) })
 				time.AfterFunc(test.suspect, func() {
 					c.Pool.SetClass(first, balancer.Suspect)
-					forward.StateChanged(c, first)
+					c.StateChanged(first)
 				})
 				if got := send(test.client, test.method); got != test.at || time.Since(began) != test.waits {
 					t.Errorf("it went to %q after %v, want %s after %v", got, time.Since(began), test.at, test.waits)

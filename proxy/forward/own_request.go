@@ -101,7 +101,7 @@ func PostAs(
 
 // Responds returns an error unless a GET that only an API server serves gets a status below 500. It goes to the
 // upstream at, if that can be used.
-func Responds(ctx context.Context, c *Cluster, at string, with Credentials) error {
+func (c *Cluster) Responds(ctx context.Context, at string, with Credentials) error {
 	got, err := Call{Method: http.MethodGet, Path: "/api", accept: "application/json", background: true, preferred: at}.Send(ctx, c, with)
 	if got.Status >= http.StatusInternalServerError {
 		return fmt.Errorf("/api returns HTTP %d", got.Status)

@@ -121,7 +121,7 @@ func (r *refusals) note(with Credentials, lease *auth.Lease, sent time.Time, sta
 
 // LastRefusal returns the lease of the kubeconfig's credential with which a request has last got a 401, and when that
 // was. Both are zero if a later request has been accepted.
-func LastRefusal(c *Cluster) (*auth.Lease, time.Time) {
+func (c *Cluster) LastRefusal() (*auth.Lease, time.Time) {
 	if check := c.refusals.find(nil); check != nil {
 		if latest := check.latest.Load(); latest != nil {
 			return latest.last, latest.at
@@ -141,7 +141,7 @@ func (r *refusals) dispute(credential *auth.Credential) (*credentialCheck, *acce
 }
 
 // Dispute returns the upstreams that accept and that refuse a credential, or nothing unless there are both.
-func Dispute(c *Cluster, credential *auth.Credential) (accepting, refusing []string) {
+func (c *Cluster) Dispute(credential *auth.Credential) (accepting, refusing []string) {
 	if _, a := c.refusals.dispute(credential); a != nil {
 		return a.accepting, a.refusing
 	}

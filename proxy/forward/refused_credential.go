@@ -84,7 +84,7 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 	}
 	if next = x.Cluster.pickAccepting(x.HTTP.Context(), x.Sender.Credentials(), from, s.balancerRequest(byBalancer)); next.ok {
 		x.discardForRetry(outcomeUnauthorized.label)
-		if accepting, _ := Dispute(x.Cluster, configured(x.Sender.Credentials())); slices.Contains(accepting, next.ID()) {
+		if accepting, _ := x.Cluster.Dispute(configured(x.Sender.Credentials())); slices.Contains(accepting, next.ID()) {
 			s.moveWithCredential(from, next.ID())
 		}
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
-	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // Connections are the connections to one API server that use the same client certificate, or none.
@@ -34,7 +33,7 @@ func (u *Upstream) newConnections(o *Options, tlsConfig *tls.Config) *Connection
 		// At a server that limits connections, idle ones must not keep others out.
 		OnRefused: func() { u.each(false, func(t *httpclient.Transport) { t.TrimIdle(1) }) },
 		OnLost: func() {
-			silence.NoteLost(&u.Silence)
+			u.Silence.NoteLost()
 			u.CloseUnpinged()
 		},
 	})}

@@ -47,7 +47,7 @@ func (w Watched) awaitFirstCheck(ctx context.Context, on *forward.Cluster, upstr
 	return w.impersonation.first.await(ctx, firstAttempt{
 		upstream: upstream,
 		ready:    func() bool { return len(on.Upstreams.ReadyServers()) > 0 },
-		responds: func(ctx context.Context) error { return forward.Responds(ctx, on, upstream, w.Credential) },
+		responds: func(ctx context.Context) error { return on.Responds(ctx, upstream, w.Credential) },
 		try: func(ctx context.Context) {
 			w.impersonation.record(upstream, TryImpersonation(ctx, on, upstream, w.Credential, users))
 		},

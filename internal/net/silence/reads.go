@@ -46,7 +46,7 @@ func (s *Reads) NoteProbe(timedOut, responded bool) (lost bool) {
 
 // NoteLost records that an HTTP/2 connection has died although the server responds to its probes. The
 // HTTP/1.1 connections of that time are then presumed dead too.
-func NoteLost(s *Reads) {
+func (s *Reads) NoteLost() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lostAt = time.Now()

@@ -67,8 +67,7 @@ func classify(err error) (ResultKind, string) {
 	return Protocol, oneLine(bare(err).Error())
 }
 
-// socketErrors keeps the system's words for the common errors, and [certificateReason] the word "certificate". By
-// those, forward.unavailableMessage sees that a request's own error would add nothing.
+// socketErrors has the result and the reason for each common error of a socket.
 var socketErrors = map[neterr.Kind]struct {
 	kind   ResultKind
 	reason string

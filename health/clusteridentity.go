@@ -45,14 +45,16 @@ type IdentityError struct {
 	RetryAfter time.Duration
 	// FlowControl is from the response's headers.
 	FlowControl FlowControl
+	// Failure says what has failed, without the server's URL.
+	Failure string
 
-	// reason is the server's URL, a space, and what failed. The released type shows it only through Error, from
-	// which package testread cuts the last part. TestACacheReadReportsItsFailureWithoutTheURL pins both sides.
-	reason string
+	prefix string // the server's URL, and what separates it from Failure
 }
 
 // Error implements error.
-func (e *IdentityError) Error() string { return ErrIdentityUnknown.Error() + ": " + e.reason }
+func (e *IdentityError) Error() string {
+	return ErrIdentityUnknown.Error() + ": " + e.prefix + e.Failure
+}
 
 // Unwrap returns [ErrIdentityUnknown].
 func (e *IdentityError) Unwrap() error { return ErrIdentityUnknown }
@@ -69,19 +71,19 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 	res := p.get(ctx, t, clusteruid.Target, identityAccept, maxIdentityBody, false)
 	if res.err != nil {
 		_, reason := classify(res.err)
-		return "", &IdentityError{reason: address(t.URL) + ": " + reason}
+		return "", &IdentityError{Failure: reason, prefix: address(t.URL) + ": "}
 	}
 	if report := hosts.ParseReport(res.body); report != nil && report.UID != "" { // from a kuberelay host
 		return report.UID, nil
 	}
-	e := &IdentityError{reason: fmt.Sprintf("%s returns HTTP %d to %s", address(t.URL), res.code, clusteruid.Path)}
+	e := &IdentityError{Failure: fmt.Sprintf("returns HTTP %d to %s", res.code, clusteruid.Path), prefix: address(t.URL) + " "}
 	switch {
 	case res.code == http.StatusOK:
 		if uid, ok := namespaceUID(res.body); ok {
 			return uid, nil
 		}
 		e.Withheld = true
-		e.reason = fmt.Sprintf("%s does not return a namespace for %s", address(t.URL), clusteruid.Path)
+		e.Failure = "does not return a namespace for " + clusteruid.Path
 	case res.code == http.StatusTooManyRequests, res.code >= http.StatusInternalServerError:
 		e.ServerError = res.code != http.StatusTooManyRequests
 		e.RetryAfter = res.retryDelay()

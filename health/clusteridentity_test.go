@@ -72,7 +72,8 @@ func TestClusterIdentitySaysWhyItIsUnknown(t *testing.T) {
 		p := prober(t, HTTPProberOptions{Authorize: func(_ context.Context, _ Target, h http.Header) error { h.Set("Authorization", "Bearer t"); return nil }})
 		_, err := p.ClusterIdentity(t.Context(), s.target(t, ""))
 		got, _ := errors.AsType[*IdentityError](err)
-		if test.want.reason = got.reason; *got != test.want {
+		test.want.Failure, test.want.prefix = got.Failure, got.prefix
+		if *got != test.want {
 			t.Errorf("%d %s: %#v", test.code, test.body, got)
 		}
 	}

@@ -203,7 +203,7 @@ func TestARequestWaitsUntilTheFirstReadyServerIsInTheBalancer(t *testing.T) {
 		c := run(t, servers(t, 1))
 		c.await("the first transition", func() bool { return c.everReady.Load() && c.member(c.IDs()[0]).probed.Load() })
 		c.everReady.Store(false)
-		if o := c.Outage(); !o.Wait {
+		if o := c.Outage(nil); !o.Wait {
 			t.Errorf("the request fails at once: %s", o.States)
 		}
 	})

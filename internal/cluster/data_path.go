@@ -6,18 +6,12 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
-
-// holdWindow is how long after the start of an outage a request may still wait for a server to return.
-// kubectl makes eleven attempts within 32 seconds. If each one waited, kubectl would time out before it had
-// an error message to show.
-const holdWindow = 10 * time.Second
 
 // newRoute makes the data path's view of a cluster.
 func newRoute(c *Cluster) *forward.Cluster {
@@ -83,47 +77,6 @@ func (c *Cluster) NoUpstream() {
 	c.usage.markUsed()
 	c.ProbeNow("")
 	c.names.Wake()
-}
-
-// Outage implements [forward.Upstreams].
-func (c *Cluster) Outage() upstream.Outage { return c.explainOutage(time.Now()) }
-
-// explainOutage returns why no server is usable. Neither waiting nor retrying helps if all servers are
-// misconfigured, or if the outage has lasted too long.
-func (c *Cluster) explainOutage(now time.Time) upstream.Outage {
-	servers := c.activeServers()
-	misconfigured := true
-	unprobed := false
-	everReady := c.everReady.Load()
-	for _, s := range servers {
-		misconfigured = misconfigured && s.State == health.Misconfigured
-		everReady = everReady || s.State == health.Ready // onTransition may not have run yet
-		if s.State == health.Down && s.LastProbe.IsZero() && s.LastError == "" {
-			unprobed = true
-		}
-		if m := c.member(s.ID); m != nil && !s.LastProbe.IsZero() && !m.probed.Load() {
-			unprobed = true // it was probed before the primary responded, and will be probed again
-		}
-	}
-	// With a relay, waiting helps even at startup, because a route appears as soon as a peer offers one.
-	mayRecover := everReady || unprobed || c.router.relay != nil
-	return upstream.Outage{
-		States: reasons(c.group.Snapshot()) + c.outageRemedy(servers) + c.failoverHint(),
-		Hosts:  c.viaHosts(),
-		Wait:   !misconfigured && mayRecover && !isLongOutage(servers, now),
-		Retry:  !misconfigured && !c.outage.outlasts(restartWindow, now),
-	}
-}
-
-// isLongOutage reports whether all servers have been unusable for longer than [holdWindow]. An open
-// breaker does not make a server unusable, because the breaker closes by itself.
-func isLongOutage(servers []health.Status, now time.Time) bool {
-	for _, s := range servers {
-		if class(s.State, s.Cause) < balancer.Down || now.Sub(s.Since) <= holdWindow {
-			return false
-		}
-	}
-	return true
 }
 
 // requestProbeTimeout is how long a request waits for a probe that may explain its failure.

@@ -32,7 +32,7 @@ func TestTheLogTheStatusAndA503SayWhetherThereIsFailover(t *testing.T) {
 			}
 			all[0].Down()
 			c.awaitState(all[0].Addr, "DOWN")
-			if why := c.Outage().States; strings.Contains(why, want) == strings.HasPrefix(want, "failover") {
+			if why := c.Outage(nil).States; strings.Contains(why, want) == strings.HasPrefix(want, "failover") {
 				t.Errorf("a 503 says %q, want a hint only if there was no failover", why)
 			}
 			if lines := c.logs.FilterMessageSnippet("failover").All(); len(lines) != 1 {

@@ -118,7 +118,7 @@ func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
 			if ids := c.IDs(); len(ids) != next.want {
 				t.Errorf("%s has the upstreams %v, want %d", name, ids, next.want)
 			}
-			if wait := c.Outage().Wait; wait != (next.want > 1) {
+			if wait := c.Outage(nil).Wait; wait != (next.want > 1) {
 				t.Errorf("%s: requests wait for the first probe of a cached host: %v", name, wait)
 			}
 		}

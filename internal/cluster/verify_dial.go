@@ -39,6 +39,11 @@ func (c *Cluster) verifiedDial(m *member, dial httpclient.DialFunc) httpclient.D
 // errAwaitsVerification is in the error of a dial whose timeout says nothing about the server's health.
 var errAwaitsVerification = errors.New("not yet verified to belong to the cluster")
 
+// deniedDialError is the error of the cluster identity check that has made a dial fail.
+type deniedDialError struct{ error }
+
+func (e deniedDialError) Unwrap() error { return e.error }
+
 // awaitDialAllowed waits until a new connection to the member may be used, or returns why it may not.
 func (c *Cluster) awaitDialAllowed(ctx context.Context, m *member) error {
 	for dial := new(verify.Dial); ; {
@@ -66,6 +71,9 @@ func (c *Cluster) mayDial(m *member, d *verify.Dial) (allowed bool, denied error
 	decision, denied := m.record.MayDial(d, time.Now())
 	if decision == verify.StartCheck {
 		c.group.ProbeNow(m.upstream.ID)
+	}
+	if denied != nil {
+		denied = deniedDialError{denied}
 	}
 	return decision == verify.Allow, denied
 }

@@ -77,3 +77,8 @@ func AttemptOf(h http.Header) Attempt {
 // OwnAnswerHeader marks a 502 or 503 as kuberelay's own, and is removed from the responses that kuberelay
 // passes on. Such a 503 says that no API server has processed the request.
 const OwnAnswerHeader = "Kuberelay-Own-Answer"
+
+// UnansweredHeader is in kuberelay's own 502 or 504 for a request that may have been processed. It is "true" if the
+// request was sent and its response was lost, and "false" if kuberelay has ended the request, as after a revocation.
+// Like the response's body, it is passed on.
+const UnansweredHeader = "Kuberelay-Unanswered"

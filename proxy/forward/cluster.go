@@ -128,10 +128,10 @@ func (c *Cluster) Fallback(r balancer.Request) (a balancer.Attempt[*upstream.Ups
 
 func (c *Cluster) hasReady() bool { return len(c.Upstreams.ReadyServers()) > 0 }
 
-// outage is [Upstreams.Outage] for a request whose last attempt has failed with lastErr, which may be nil. While an
-// upstream is eligible, the request may wait, and the health states explain its failure only if that upstream was declined.
+// outage adjusts [Upstreams.Outage] to the pool. While an upstream is eligible, the request may wait, and the health
+// states explain its failure only if that upstream was declined.
 func (c *Cluster) outage(lastErr error) upstream.Outage {
-	o := c.Upstreams.Outage()
+	o := c.Upstreams.Outage(lastErr)
 	if c.Pool.Eligible() == 0 {
 		return o
 	}

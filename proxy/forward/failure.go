@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
@@ -25,7 +24,7 @@ func (x *exchange) finalFailure() *Failure {
 	var refused *Failure
 	switch {
 	case x.retry.rejectedBySecondary(&x.attempt): // 503, after which clients retry a read
-		refused = &Failure{Answer: noUpstream(x.Cluster.Upstreams.Outage(), errRejectedBySecondary.Error()), Cause: errRejectedBySecondary}
+		refused = &Failure{Answer: noUpstream(x.Cluster.Upstreams.Outage(nil), errRejectedBySecondary.Error()), Cause: errRejectedBySecondary}
 	case o == outcomeUnauthorized:
 		refused = x.Sender.RefusedCredential()
 	case err == nil:
@@ -59,9 +58,18 @@ func (x *exchange) finalFailure() *Failure {
 	case o.retry == retryAll && !x.retry.maybeProcessed:
 		return x.Cluster.unavailable(err)
 	case o == outcomeTimeout, o == outcomeAbandoned:
-		return &Failure{Answer: localreply.Timeout(err.Error()), Cause: err}
+		return lostFailure(localreply.Timeout(err.Error()), err)
 	}
-	return &Failure{Answer: localreply.BadGateway(err.Error()), Cause: err}
+	return lostFailure(localreply.BadGateway(err.Error()), err)
+}
+
+// lostFailure returns the failure of a request that may have been processed. It tells a proxy in front of this
+// host whether the request was sent and got no response headers.
+func lostFailure(a localreply.Status, cause error) *Failure {
+	if sent, ok := errors.AsType[*httpclient.Error](cause); ok && !errors.Is(cause, httpclient.ErrRequestBody) {
+		a.Unanswered = sent.Phase == httpclient.PhaseWrite || sent.Phase == httpclient.PhaseHeader
+	}
+	return &Failure{Answer: a, Cause: cause}
 }
 
 // badRequest returns the text of an error about the request, without the upstream's address.
@@ -79,7 +87,7 @@ func (x *exchange) noUpstreamFailure() *Failure {
 	}
 	lastErr := cmp.Or(x.retry.lastErr, ErrNoUpstream)
 	if x.retry.maybeProcessed {
-		return &Failure{Answer: localreply.BadGateway(lastErr.Error()), Cause: lastErr}
+		return lostFailure(localreply.BadGateway(lastErr.Error()), lastErr)
 	}
 	return x.Cluster.unavailable(lastErr)
 }
@@ -91,7 +99,7 @@ func (x *exchange) noUpstreamFailure() *Failure {
 // single server to restart. In any other outage it only delays the error, so the header is omitted.
 func (c *Cluster) unavailable(cause error) *Failure {
 	outage := c.outage(cause)
-	a := noUpstream(outage, unavailableMessage(cause, outage.States))
+	a := noUpstream(outage, unavailableMessage(cause, outage))
 	if !outage.Retry || neterr.IsTimeout(cause) || neterr.IsCertificate(cause) || errors.As(cause, new(*net.DNSError)) {
 		a.RetryAfter = 0
 	}
@@ -107,26 +115,21 @@ func noUpstream(o upstream.Outage, detail string) localreply.Status {
 }
 
 // unavailableMessage joins a request's own error and the upstreams' health states, which may be older.
-// It omits the error if the states name the same cause. The released [Hooks.Outlook] provides the states only as
-// text, so this depends on the wording of package health: TestAnOutageNamesItsCauseOnce pins both sides.
-func unavailableMessage(cause error, states string) string {
+// It omits the error if the states name the same cause.
+func unavailableMessage(cause error, o upstream.Outage) string {
 	text := cause.Error()
 	if lookup, ok := errors.AsType[*net.DNSError](cause); ok {
 		text = lookup.Error()
 	} else if sent, ok := errors.AsType[*httpclient.Error](cause); ok && sent.Timeout() {
 		text = sent.Addr + ", " + sent.Phase.String() + ": i/o timeout" // as kubectl words it
 	}
-	rootCause := strings.TrimSpace(text[strings.LastIndexByte(text, ':')+1:])
-	if neterr.IsCertificate(cause) {
-		rootCause = "certificate"
-	}
 	switch {
-	case states == "":
+	case o.States == "":
 		return text
-	case errors.Is(cause, ErrNoUpstream), strings.Contains(states, rootCause):
-		return states
+	case errors.Is(cause, ErrNoUpstream), o.NamesCause:
+		return o.States
 	case errors.As(cause, new(httpclient.DeclinedError)): // the states have the cause of that
-		return states + "; " + text
+		return o.States + "; " + text
 	}
-	return text + "; " + states
+	return text + "; " + o.States
 }

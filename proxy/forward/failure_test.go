@@ -18,18 +18,20 @@ func TestRetryAfterIsLeftOutWhereWaitingCannotHelp(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause      error
 		states     string
+		namesCause bool
 		longOutage bool
 		retry      int
 		want       string
 	}{
-		"a restart":     {syscall.ECONNREFUSED, down, false, 1, down},
-		"a long outage": {syscall.ECONNREFUSED, down, true, 0, down},
-		"a timeout":     {context.DeadlineExceeded, down, false, 0, "a:443, dial: i/o timeout; " + down},
-		"an unknown name": {&net.DNSError{Name: "a", Err: "no such host"}, down, false, 0,
+		"a restart":     {syscall.ECONNREFUSED, down, true, false, 1, down},
+		"a long outage": {syscall.ECONNREFUSED, down, true, true, 0, down},
+		"a timeout":     {context.DeadlineExceeded, down, false, false, 0, "a:443, dial: i/o timeout; " + down},
+		"an unknown name": {&net.DNSError{Name: "a", Err: "no such host"}, down, false, false, 0,
 			"lookup a: no such host; " + down},
-		"a wrong certificate": {x509.UnknownAuthorityError{}, foreign, false, 0, foreign},
+		"a wrong certificate": {x509.UnknownAuthorityError{}, foreign, true, false, 0, foreign},
 	} {
-		cluster := NewCluster("", poolOf(), &fakecluster.Owner{Explained: &upstream.Outage{States: c.states, Retry: !c.longOutage}})
+		outage := &upstream.Outage{States: c.states, NamesCause: c.namesCause, Retry: !c.longOutage}
+		cluster := NewCluster("", poolOf(), &fakecluster.Owner{Explained: outage})
 		got := cluster.unavailable(&httpclient.Error{Phase: httpclient.PhaseDial, Addr: "a:443", Err: c.cause}).Answer
 		if got.RetryAfter != c.retry || !strings.HasSuffix(got.Message, "can be used: "+c.want) {
 			t.Errorf("%s: %q with Retry-After %d, want %q with %d", name, got.Message, got.RetryAfter, c.want, c.retry)

@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
@@ -101,9 +102,8 @@ func (w *Write) Lost() *Failure {
 	return nil
 }
 
-// transportError matches the text of an [httpclient.Error] for a request that was sent. In every release, a host's
-// 502 for a revoked write differs from that for a lost one only in lacking such a text. That text and the
-// single cause are therefore a protocol between releases: TestAHostsLostWriteKeepsItsReleasedForm pins both sides.
+// transportError matches the text of an [httpclient.Error] for a request that was sent. It is only for hosts of
+// v0.15.0, which send no [hosts.UnansweredHeader].
 var transportError = lazyregexp.New(`:\d+, (write|response header)[: ]`)
 
 // lostAtHost returns the failure that a response stands for, if a kuberelay host has lost the real one.
@@ -117,10 +117,19 @@ func lostAtHost(resp *http.Response) *Failure {
 	}
 	cause := s.Details.Causes[0].Type
 	lostOrTimedOut := cause == localreply.CauseLost || cause == localreply.CauseTimeout
-	if !lostOrTimedOut || !transportError.MatchString(s.Message) {
+	if !lostOrTimedOut || !unanswered(resp.Header, s.Message) {
 		return nil
 	}
-	return &Failure{Answer: localreply.Status{Code: resp.StatusCode, Reason: s.Reason, Cause: cause, Message: s.Message}}
+	a := localreply.Status{Code: resp.StatusCode, Reason: s.Reason, Cause: cause, Message: s.Message, Unanswered: true}
+	return &Failure{Answer: a}
+}
+
+// unanswered reports whether a host has lost the response to a request, and has not ended the request itself.
+func unanswered(h http.Header, message string) bool {
+	if value := firstValue(h, hosts.UnansweredHeader); value != "" {
+		return value == "true"
+	}
+	return transportError.MatchString(message)
 }
 
 // BeginRetry counts the retry of a lost write, which needs no retry budget. It returns false if the retry is

@@ -28,8 +28,9 @@ type Upstreams interface {
 	// Fallback returns the upstream for a request that the balancer cannot place, or nil if there is none.
 	// It skips the upstreams in tried.
 	Fallback(tried []string) *upstream.Upstream
-	// Outage explains why no upstream can be used.
-	Outage() upstream.Outage
+	// Outage explains why no upstream can be used, to a request whose last attempt has failed with lastErr, which
+	// may be nil.
+	Outage(lastErr error) upstream.Outage
 	// HasHosts reports whether the upstreams are kuberelay hosts, even while all are down.
 	HasHosts() bool
 	// SameServer reports whether two upstreams are known to lead to one API server.

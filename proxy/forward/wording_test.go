@@ -1,29 +1,28 @@
 package forward
 
 import (
-	"context"
-	"crypto/x509"
 	"encoding/json"
 	"io"
-	"net"
+	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"regexp"
-	"syscall"
+	"strconv"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-func TestAHostsLostWriteKeepsItsReleasedForm(t *testing.T) {
-	releasedPattern := regexp.MustCompile(`:\d+, (write|response header)[: ]`)
-	releasedCauses := map[metav1.CauseType]func(string) localreply.Status{
+// A proxy of v0.15.0 reads only the message and the single cause, and a host of v0.15.0 sends only those.
+func TestAHostsLostWriteIsRecognizedByItsHeaderAndByItsMessage(t *testing.T) {
+	pattern := regexp.MustCompile(`:\d+, (write|response header)[: ]`)
+	responses := map[metav1.CauseType]func(string) localreply.Status{
 		"UpstreamLost": localreply.BadGateway, "UpstreamTimeout": localreply.Timeout,
 	}
 	for _, test := range []struct {
@@ -36,9 +35,9 @@ func TestAHostsLostWriteKeepsItsReleasedForm(t *testing.T) {
 		{&httpclient.Error{Addr: "a:443", Phase: httpclient.PhaseDial, Err: io.EOF}, false},
 		{revokedBy("a:443"), false},
 	} {
-		for cause, respond := range releasedCauses {
+		for cause, respond := range responses {
 			w := httptest.NewRecorder()
-			respond(test.err.Error()).Write(w, "id")
+			lostFailure(respond(test.err.Error()), test.err).Answer.Write(w, "id")
 			var sent metav1.Status
 			if err := json.Unmarshal(w.Body.Bytes(), &sent); err != nil {
 				t.Fatal(err)
@@ -46,28 +45,20 @@ func TestAHostsLostWriteKeepsItsReleasedForm(t *testing.T) {
 			if causes := sent.Details.Causes; len(causes) != 1 || causes[0].Type != cause {
 				t.Errorf("%q has the causes %v, want only %s", sent.Message, causes, cause)
 			}
-			if got := releasedPattern.MatchString(sent.Message); got != test.lost {
-				t.Errorf("a released proxy takes %q for lost: %v, want %v", sent.Message, got, test.lost)
+			if got := pattern.MatchString(sent.Message); got != test.lost {
+				t.Errorf("a proxy of v0.15.0 takes %q for lost: %v, want %v", sent.Message, got, test.lost)
 			}
-			resp := w.Result()
-			if got := lostAtHost(resp) != nil; got != test.lost {
-				t.Errorf("this proxy takes %q for lost: %v, want %v", sent.Message, got, test.lost)
+			headerOnly := strings.ReplaceAll(w.Body.String(), test.err.Error(), "other words")
+			for header, body := range map[string]string{w.Header().Get(hosts.UnansweredHeader): headerOnly, "": w.Body.String()} {
+				resp := &http.Response{StatusCode: w.Code, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body))}
+				resp.Header.Set(hosts.UnansweredHeader, header)
+				if got := lostAtHost(resp) != nil; got != test.lost {
+					t.Errorf("with the header %q, this proxy takes %s for lost: %v, want %v", header, body, got, test.lost)
+				}
 			}
-			resp.Body.Close()
-		}
-	}
-}
-
-func TestAnOutageNamesItsCauseOnce(t *testing.T) {
-	target := health.Target{ID: "a:443", URL: &url.URL{Scheme: "https", Host: "a:443"}}
-	for _, cause := range []error{syscall.ECONNREFUSED, syscall.EHOSTUNREACH, x509.UnknownAuthorityError{}} {
-		prober := health.NewHTTPProber(health.HTTPProberOptions{
-			Dial: func(context.Context, string, string) (net.Conn, error) { return nil, cause },
-		})
-		states := prober.Probe(t.Context(), target, "/readyz", true).Err.Error()
-		failed := &httpclient.Error{Addr: target.ID, Phase: httpclient.PhaseDial, Err: cause}
-		if got := unavailableMessage(failed, states); got != states {
-			t.Errorf("got %q, want only %q", got, states)
+			if got, want := w.Header().Get(hosts.UnansweredHeader), strconv.FormatBool(test.lost); got != want {
+				t.Errorf("%q has the header %q, want %q", sent.Message, got, want)
+			}
 		}
 	}
 }

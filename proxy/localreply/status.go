@@ -25,6 +25,8 @@ type Status struct {
 	// must be set only for requests that were provably not processed, because client-go repeats any
 	// verb, including POST, after a 5xx with Retry-After.
 	RetryAfter int
+	// Unanswered is the value of [hosts.UnansweredHeader], which is sent with [CauseLost] and [CauseTimeout].
+	Unanswered bool
 	Warning    string // sent as a Warning header, which kubectl shows even in discovery, where it hides Message
 	Document   []byte // if not nil, this is sent in place of the Status
 	// DocumentType is the media type of a Document that is sent byte for byte. If it is empty, Document is JSON.
@@ -77,6 +79,9 @@ func (a Status) Write(w http.ResponseWriter, auditID string) {
 	}
 	if a.Code == http.StatusBadGateway || a.Code == http.StatusServiceUnavailable {
 		h.Set(hosts.OwnAnswerHeader, "true")
+	}
+	if a.Cause == CauseLost || a.Cause == CauseTimeout {
+		h.Set(hosts.UnansweredHeader, strconv.FormatBool(a.Unanswered))
 	}
 	w.WriteHeader(a.Code)
 	w.Write(body) // an error means that the client has left

@@ -11,6 +11,8 @@ type Ready struct {
 type Outage struct {
 	// States lists the upstreams' health states and their reasons, for clients.
 	States string
+	// NamesCause is true if States has the cause of the request's own error, so that the error would add nothing.
+	NamesCause bool
 	// Hosts is true if messages call the upstreams kuberelay hosts, and false if they call them API servers.
 	Hosts bool
 	// Wait is true if holding a request may help.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptrace"
-	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
@@ -97,10 +96,7 @@ func readCache(ctx context.Context, m *Server) Result {
 	if uid != "" || e.Withheld || e.Unauthenticated {
 		return Result{}
 	}
-	// [health.IdentityError] has the cause only in its text.
-	failure := strings.TrimPrefix(e.Error(), health.ErrIdentityUnknown.Error()+": ")
-	_, failure, _ = strings.Cut(failure, " ") // without the server's URL
-	return Result{failure: failure, throttled: e.Throttled, retryAfter: e.RetryAfter}
+	return Result{failure: e.Failure, throttled: e.Throttled, retryAfter: e.RetryAfter}
 }
 
 // readStorage reads the same namespace from etcd. The timeout leaves out the time to connect, but both together

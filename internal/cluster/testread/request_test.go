@@ -80,9 +80,9 @@ func TestACacheReadReportsItsFailureWithoutTheURL(t *testing.T) {
 		{": ", "connection refused"},
 	} {
 		m := c.Server(all[i].Addr)
-		released := "cluster identity unknown: " + all[i].URL + want.separator + want.failure
-		if _, got := m.ReadUID(t.Context()); got.Error() != released {
-			t.Errorf("the error is %q, want %q", got.Error(), released)
+		text := "cluster identity unknown: " + all[i].URL + want.separator + want.failure
+		if _, got := m.ReadUID(t.Context()); got.Error() != text {
+			t.Errorf("the error is %q, want %q", got.Error(), text)
 		}
 		if got := readCache(t.Context(), m); got.failure != want.failure {
 			t.Errorf("the failure is %q, want %q", got.failure, want.failure)

@@ -86,8 +86,8 @@ type Error struct {
 	Err error
 }
 
-// Error begins with the address and the phase. Keep that form and the phases' names: by them, proxies of every
-// release recognize a write that a host has lost (forward.transportError).
+// Error begins with the address and the phase. Keep that form and the phases' names: by them, a proxy of
+// v0.15.0 recognizes a write that a host has lost.
 func (e *Error) Error() string {
 	if errors.Is(e.Err, ErrRequestBody) { // the upstream has no part in it
 		return e.Err.Error()

@@ -62,7 +62,7 @@ func (o *Owner) Fallback(tried []string) *upstream.Upstream {
 }
 
 // Outage returns Explained.
-func (o *Owner) Outage() upstream.Outage {
+func (o *Owner) Outage(error) upstream.Outage {
 	if o.Explained == nil {
 		return upstream.Outage{Wait: true, Retry: true}
 	}

@@ -142,7 +142,7 @@ func (f *hostDiscovery) onProbe(m *member, began time.Time, r health.Result) {
 		first := r.Host != nil && !f.upstreams.Any()
 		f.upstreams.Accepted(id, began, r.Host != nil)
 		if first {
-			c.groups.RefreshSoon() // until now, the upstreams may have run an earlier release
+			c.groups.RefreshSoon() // hosts are asked in another way: see [hostDiscovery.get]
 		}
 	case r.Kind == health.Certificate && m.advertised:
 		c.metrics.HostRefused(c.name, admin.HostCertificate)

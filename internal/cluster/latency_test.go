@@ -21,13 +21,13 @@ func TestOnlyAProxyInFrontOfHostsComparesLatencies(t *testing.T) {
 			result   health.Result
 			want     time.Duration
 		}{
-			"a host":                 {true, passed, 25 * time.Millisecond},
-			"a drained host":         {true, health.Result{Kind: health.NotReady, Latency: probe, Host: report}, 25 * time.Millisecond},
-			"an earlier release":     {true, health.Result{Kind: health.Pass, Latency: probe, Host: &hosts.Report{}}, 0},
-			"another cluster's host": {true, health.Result{Kind: health.WrongCluster, Latency: probe, Host: report}, 0},
-			"a timeout":              {true, health.Result{Kind: health.Timeout}, 0},
-			"an API server":          {true, health.Result{Kind: health.Pass, Latency: probe}, 0},
-			"kuberelay serve":        {false, passed, 0},
+			"a host":                  {true, passed, 25 * time.Millisecond},
+			"a drained host":          {true, health.Result{Kind: health.NotReady, Latency: probe, Host: report}, 25 * time.Millisecond},
+			"a report without a time": {true, health.Result{Kind: health.Pass, Latency: probe, Host: &hosts.Report{}}, 0},
+			"another cluster's host":  {true, health.Result{Kind: health.WrongCluster, Latency: probe, Host: report}, 0},
+			"a timeout":               {true, health.Result{Kind: health.Timeout}, 0},
+			"an API server":           {true, health.Result{Kind: health.Pass, Latency: probe}, 0},
+			"kuberelay serve":         {false, passed, 0},
 		} {
 			load := func() (*rest.Config, error) { return &rest.Config{Host: "https://127.0.0.1:1"}, nil }
 			cluster := build(t, load, func(o *Options) { o.Personal = c.personal })

@@ -131,7 +131,6 @@ func (f responseFacts) authenticated() health.Result {
 
 const unavailableNote = " (probed without a credential: none could be obtained)"
 
-// errHostRefuses keeps the words by which the commands of earlier releases recognize it.
 var errHostRefuses = errors.New("the host refuses the probe's credential")
 
 // ofHost adjusts the result of an upstream that may be a kuberelay host. A host that reports a problem becomes

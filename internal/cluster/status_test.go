@@ -27,7 +27,6 @@ func TestServersWithTheSameReasonAreListedTogether(t *testing.T) {
 	}
 }
 
-// The status may come from another release than the command that reads it.
 func TestAServerThatAwaitsThePrimaryIsDiagnosedFromTheStatus(t *testing.T) {
 	t.Parallel()
 	testnet.Test(t, func(t *testing.T) {
@@ -36,16 +35,16 @@ func TestAServerThatAwaitsThePrimaryIsDiagnosedFromTheStatus(t *testing.T) {
 			s.Handle(clusteruid.Path, fakeapi.Text(500, "no"))
 		}
 		c := run(t, all, frequentProbes)
-		const released = "not used until the kubeconfig's server has shown which cluster this is"
+		const reason = "not used until the kubeconfig's server has shown which cluster this is"
 		var status admin.ClusterStatus
-		c.await("an upstream has the reason: "+released, func() bool {
+		c.await("an upstream has the reason: "+reason, func() bool {
 			wait := c.Status()
 			status, _ = wait()
-			return status.Ready && slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool { return u.Reason == released })
+			return status.Ready && slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool { return u.Reason == reason })
 		})
 		want := admin.Problem{
 			Severity: diagnosis.Warning, Check: "upstreams", Remedy: "check the kubeconfig's server",
-			Cause: "API server " + all[1].Addr + " of cluster test is " + released,
+			Cause: "API server " + all[1].Addr + " of cluster test is " + reason,
 		}
 		got := diagnosis.WithProblems(admin.Status{Clusters: []admin.ClusterStatus{status}}, time.Now()).Problems
 		if !slices.Contains(got, want) {

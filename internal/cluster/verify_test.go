@@ -331,7 +331,7 @@ func TestAnAddressMustBeWhatItWasListedAs(t *testing.T) {
 	})
 }
 
-// A host of an earlier release reports itself as READY before it knows the UID.
+// Being READY does not verify a host that reports no UID.
 func TestAHostThatDoesNotKnowItsClusterYetGetsNoRequest(t *testing.T) {
 	testnet.Test(t, func(t *testing.T) {
 		all := servers(t, 2)

@@ -48,7 +48,7 @@ type RequestState struct {
 // RequestList is the response to a GET of [ApprovalsPath].
 type RequestList struct {
 	Requests []RequestState `json:"requests"` // pending and active
-	// Suspended is a list of its own, because earlier releases would show its elements as active.
+	// Suspended are approved, but the configuration does not allow them now.
 	Suspended []RequestState `json:"suspended,omitempty"`
 }
 

@@ -93,7 +93,7 @@ func (o *openStream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // overflow sends more than the bound, and waits until the stream is cancelled for it.
 func (o *openStream) overflow(t *testing.T, bound int, piece string) {
 	t.Helper()
-	defer h2client.SetMemoryBound(h2client.SetMemoryBound(bound))
+	defer h2client.MemoryBound.Store(h2client.MemoryBound.Swap(int64(bound)))
 	o.pieces <- piece
 	testdaemon.Eventually(t, "the stream is cancelled at the API server", o.cancelled.Load)
 }
@@ -176,7 +176,7 @@ func TestAResumableWatchIsEvictedBeforeInitialEvents(t *testing.T) {
 			s.Servers[0].Handle(testdaemon.PodWatches, initial, live)
 			body := stall(s, testdaemon.AllPods+"?watch=true&labelSelector=a")
 			stall(s, fromVersionOne)
-			defer h2client.SetMemoryBound(h2client.SetMemoryBound(128 << 10))
+			defer h2client.MemoryBound.Store(h2client.MemoryBound.Swap(128 << 10))
 			initial.pieces <- podEvents("ADDED", 2, 50, 2<<10)
 			live.overflow(t, 128<<10, podEvents("MODIFIED", 2, 50, 2<<10))
 			s.Read(body, podEvents("ADDED", 1, 2, 10)+podEvents("ADDED", 2, 50, 2<<10))

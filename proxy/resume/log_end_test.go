@@ -205,7 +205,7 @@ func TestALogEndsInOrderOnlyWithItsContainer(t *testing.T) {
 }
 
 func TestALogEndsAlthoughItsLastLinesAreTooLongToCompare(t *testing.T) {
-	defer h2client.SetMemoryBound(h2client.SetMemoryBound(32 << 20)) // so that the line never fits into a window
+	defer h2client.MemoryBound.Store(h2client.MemoryBound.Swap(32 << 20)) // so that the line never fits into a window
 	testnet.Test(t, func(t *testing.T) {
 		n, s := newNode(t)
 		long := strings.Repeat("x", 1<<20)

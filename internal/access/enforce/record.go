@@ -55,7 +55,7 @@ func (e *Enforcer) local(d *identify.Directory, r decision.Revocation) revocable
 	return r.Local
 }
 
-// fillRecords adds what the records lack under a configuration. That concerns the revocations of earlier releases,
+// fillRecords adds what the records lack under a configuration. That concerns revocations that were stored without a record,
 // those that were too long for gossip, renamed clients, and what only this host knows about a person. It reports
 // whether any record has changed. The caller holds the lock on decisions.
 func (e *Enforcer) fillRecords(d *identify.Directory) bool {

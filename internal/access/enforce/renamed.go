@@ -46,8 +46,7 @@ func (e *Enforcer) recordRenamed(active []decision.Revocation, clients *clientCh
 }
 
 // revokeRenamed revokes the new name of each revoked client that a reload renames. Otherwise the matches that no
-// record has, such as groups, would regain access, and so would all matches at hosts of earlier releases. It
-// reports whether it revoked any name.
+// record has, such as groups, would regain access. It reports whether it revoked any name.
 func (e *Enforcer) revokeRenamed(active []decision.Revocation, clients *clientChanges) bool {
 	var added []decision.Revocation
 	ends := make(map[string]time.Time) // of the added revocations

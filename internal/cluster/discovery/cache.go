@@ -37,7 +37,7 @@ const (
 	uidFile      = "cluster"
 	levelsFile   = "levels"   // one UID on each line: see [verify.Tracker.Levels]
 	excludedFile = "excluded" // one host:port on each line: see [verify.Exclusions]
-	foreignFile  = "foreign"  // likewise; releases up to v0.12.0 neither read nor write it
+	foreignFile  = "foreign"  // likewise; it may be missing beside the others
 )
 
 // LoadUID returns the saved UID of the cluster with the given [auth.Endpoint.Origin], or "" if none
@@ -88,7 +88,7 @@ func (m Cache) LoadHosts(origin string) []byte { return m.read(hostsFile, origin
 // SaveHosts saves what LoadHosts returns.
 func (m Cache) SaveHosts(origin string, memory []byte) { m.write(hostsFile, origin, memory) }
 
-// primaryListedLine encodes [ServerList.PrimaryListed]. Earlier releases skip lines that are not addresses.
+// primaryListedLine encodes [ServerList.PrimaryListed]. Readers of the format skip other lines that are not addresses.
 const primaryListedLine = "kubeconfig-server-listed\n"
 
 // unlistedLine encodes an entry of [ServerList.unlisted] as its address and Unix time.

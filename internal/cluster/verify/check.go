@@ -13,7 +13,7 @@ import (
 
 const (
 	// emptyReportGrace is how long a host may report no UID before the UID counts as hidden from it.
-	// A host of an earlier release does not say whether it cannot read the UID or has not read it yet.
+	// A host that reports another problem does not say whether it cannot read the UID or has not read it yet.
 	emptyReportGrace = 5 * time.Second
 	// readRetryInterval is the time between failed UID requests to an address that gets requests
 	// anyway, or that has responded with 429.
@@ -23,7 +23,7 @@ const (
 	primaryGrace = 4 * time.Second
 )
 
-// ErrNoCredential is why a server has shown no UID. Releases up to v0.12.0 recognize its text in a status.
+// ErrNoCredential is why a server has shown no UID.
 var ErrNoCredential = errors.New("the probe has no credential that the server accepts")
 
 // Check is one attempt to verify an address. It belongs to one goroutine, which calls in this order:

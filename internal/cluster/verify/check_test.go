@@ -126,7 +126,7 @@ func TestWhatAHostsReportMeans(t *testing.T) {
 		{"the first report without a UID", 0, empty, noResponse},
 		{"the host says that the UID is hidden", 0, hosts.Report{Cluster: "prod", UIDHidden: true}, forbidden},
 		{"the client may not use the cluster", 0, hosts.Report{}, noGrant},
-		{"an earlier release that never reports a UID", emptyReportGrace, empty, forbidden},
+		{"a host that never reports a UID", emptyReportGrace, empty, forbidden},
 		{"the host has not read it yet", time.Minute, hosts.Report{Cluster: "prod", Problem: hosts.Unidentified}, noResponse},
 		{"a UID", time.Minute, hosts.Report{Cluster: "prod", UID: "prod"}, hasUID},
 		{"none just after that", time.Second, empty, noResponse},

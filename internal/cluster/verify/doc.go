@@ -25,7 +25,7 @@
 // The UID is "hidden" if kuberelay's credential may not read it. The CA and the UIDs of its priority levels
 // identify the cluster then: see priority_level.go. The same holds while that credential works at no address: see
 // credential.go.
-// A listed host of v0.1.0 sends no report, and is Verified even if it forbids the request.
+// An API server that is listed beside hosts sends no report, and is Verified even if it forbids the request.
 //
 // An address becomes Unverified when the cluster stops listing it. It is then "retained", and only the UID
 // verifies it. If the UID has never been readable, the CA suffices while no other address is usable.

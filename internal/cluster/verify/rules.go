@@ -40,8 +40,7 @@ const (
 // primary address may still return one.
 var ErrAwaitingPrimary = errors.New(cause.AwaitsPrimary.Text())
 
-// ErrOtherUID is wrapped by the error for an address that returns another cluster's UID. Do not reword it: the
-// commands of releases up to v0.12.0 recognize the text in the status.
+// ErrOtherUID is wrapped by the error for an address that returns another cluster's UID.
 var ErrOtherUID = errors.New("belongs to another cluster")
 
 // ForeignError says why an address certainly does not belong to the cluster.
@@ -122,10 +121,10 @@ func (t *Tracker) evaluateRetained(resp response, a snapshot, lastResort bool) (
 
 // verifiesWithoutUID reports whether a response that has no UID verifies the address nevertheless.
 func (t *Tracker) verifiesWithoutUID(resp response, a snapshot) bool {
-	// A host of v0.1.0 sends no report, and its client may not read the UID itself.
-	oldHost := resp.listedHost && !resp.hostReport && (t.identified() || a.primariesFail)
+	// An API server that the user has listed beside hosts sends no report, and the client may not read the UID itself.
+	listedServer := resp.listedHost && !resp.hostReport && (t.identified() || a.primariesFail)
 	if resp.kind == forbidden {
-		return t.hidden || oldHost || sameProcess(resp, a)
+		return t.hidden || listedServer || sameProcess(resp, a)
 	}
 	return resp.kind == noResponse && sameProcess(resp, a)
 }

@@ -28,7 +28,7 @@ func TestWhatAResponseMeansForTheAddressAndTheCluster(t *testing.T) {
 		nothing, page       = response{ready: true}, response{kind: notKubernetes, ready: true}
 		forbids, starting   = response{kind: forbidden, ready: true}, response{kind: forbidden}
 		hostSaysProd        = response{kind: hasUID, uid: "prod", hostReport: true}
-		oldHost             = response{kind: forbidden, ready: true, listedHost: true}
+		listedServer        = response{kind: forbidden, ready: true, listedHost: true}
 
 		isPrimary         = Address{Primary: true}
 		primary, other    = snapshot{Address: isPrimary}, snapshot{}
@@ -90,15 +90,15 @@ func TestWhatAResponseMeansForTheAddressAndTheCluster(t *testing.T) {
 		{"the credential may lose its permission", prod, forbids, known, verified, prodHidden},
 		{"a server that is not ready does not show that", prod, starting, known, verified, prod},
 		{"nor does a host's report", prod, response{kind: forbidden, ready: true, hostReport: true}, known, denied, prod},
-		{"nor does a host without reports", prod, oldHost, known, verified, prod},
+		{"nor does a listed server without reports", prod, listedServer, known, verified, prod},
 		{"a verified server shows that the permission is back", prodHidden, saysProd, known, verified, prod},
 		{"so does a primary address", prodHidden, saysProd, primary, verified, prod},
 		{"another address does not", prodHidden, saysProd, other, verified, prodHidden},
 		{"another cluster does not", prodHidden, saysOther, primary, foreign, prodHidden},
 
-		{"a listed host without reports is verified", prod, oldHost, other, verified, prod},
-		{"it waits for a primary address", unknown, oldHost, other, waits, unknown},
-		{"unless those fail", cluster{saved: "prod"}, oldHost, fallback, verified, cluster{saved: "prod"}},
+		{"a listed server without reports is verified", prod, listedServer, other, verified, prod},
+		{"it waits for a primary address", unknown, listedServer, other, waits, unknown},
+		{"unless those fail", cluster{saved: "prod"}, listedServer, fallback, verified, cluster{saved: "prod"}},
 		{"a listed host with reports must report the UID", prod, response{kind: forbidden, hostReport: true, listedHost: true}, other, denied, prod},
 
 		{"while the primary addresses fail, the saved UID counts", cluster{saved: "prod"}, saysProd, fallback, verified, cluster{uid: "prod", saved: "prod"}},

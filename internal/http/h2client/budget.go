@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -25,7 +26,6 @@ type usage struct {
 // It is safe for concurrent use. A caller holds the connection's mutex of the stream that it passes.
 type budget struct {
 	mu       sync.Mutex // guards the rest; taken after a connection's mutex
-	limit    int
 	total    usage
 	byClient map[string]usage  // has no zero values
 	backlogs map[*Body]backlog // the streams that are charged for buffered bytes
@@ -38,18 +38,14 @@ type backlog struct {
 	lastRead time.Time
 }
 
-var processBudget = budget{limit: processBytes, byClient: make(map[string]usage), backlogs: make(map[*Body]backlog)}
+var processBudget = budget{byClient: make(map[string]usage), backlogs: make(map[*Body]backlog)}
 
-// SetMemoryBound lets tests reach the bound with few bytes. It returns the previous bound.
-func SetMemoryBound(bytes int) (previous int) {
-	processBudget.mu.Lock()
-	defer processBudget.mu.Unlock()
-	previous = processBudget.limit
-	processBudget.limit = bytes
-	return previous
-}
+// MemoryBound replaces processBytes unless it is zero. Tests set it, to reach the bound with few bytes.
+var MemoryBound atomic.Int64
 
-func (m *budget) clientLimit() int { return m.limit / 4 }
+func (*budget) limit() int { return cmp.Or(int(MemoryBound.Load()), processBytes) }
+
+func (m *budget) clientLimit() int { return m.limit() / 4 }
 
 // readStreamShare is how much of the free bytes a stream may reserve while it is being read. Streams
 // that compete end up with equal windows, and leave as much for a further one.
@@ -68,7 +64,7 @@ func (m *budget) reserve(b *Body, wanted, inUse int, share func(free int) int) (
 	defer m.mu.Unlock()
 	w := &b.window
 	had := w.usage.reserved
-	size = min(wanted, share(had+min(m.limit/2-m.total.reserved, m.clientLimit()-m.byClient[w.client].reserved)))
+	size = min(wanted, share(had+min(m.limit()/2-m.total.reserved, m.clientLimit()-m.byClient[w.client].reserved)))
 	w.usage.reserved = max(size, min(had, inUse))
 	m.add(w.client, usage{reserved: w.usage.reserved - had})
 	return size
@@ -91,7 +87,7 @@ func (m *budget) charge(b *Body, buffered int) (evictions []func()) {
 		m.backlogs[b] = backlog{buffered, w.lastRead}
 	}
 	m.add(w.client, usage{buffered: buffered - old.bytes})
-	if m.total.buffered <= m.limit {
+	if m.total.buffered <= m.limit() {
 		return nil
 	}
 	for _, victim := range m.evictionOrder() {
@@ -99,7 +95,7 @@ func (m *budget) charge(b *Body, buffered int) (evictions []func()) {
 		m.backlogs[victim.body] = backlog{}
 		// Free a little more than needed, so that the streams are not sorted for each frame.
 		evictions = append(evictions, victim.body.evict)
-		if m.total.buffered <= m.limit-m.limit/32 {
+		if m.total.buffered <= m.limit()-m.limit()/32 {
 			break
 		}
 	}

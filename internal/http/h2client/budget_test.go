@@ -36,7 +36,7 @@ func TestTheOrderOfEviction(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			play(t, func(t *testing.T, s *scene) {
 				p := s.sending()
-				defer SetMemoryBound(SetMemoryBound(6 * streamWindow))
+				defer MemoryBound.Store(MemoryBound.Swap(6 * streamWindow))
 				var all []*Body
 				for _, each := range tc.streams {
 					time.Sleep(tc.apart)
@@ -62,7 +62,7 @@ func TestTheOrderOfEviction(t *testing.T) {
 func TestAnEvictedStreamNeverEndsCleanly(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		p := s.sending()
-		defer SetMemoryBound(SetMemoryBound(streamWindow))
+		defer MemoryBound.Store(MemoryBound.Swap(streamWindow))
 		complete := p.open("ann")
 		p.fill(complete)
 		p.data(complete.id, true, "")
@@ -83,7 +83,7 @@ func TestRemaindersOfLargeWindowsCannotExceedTheBound(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		const bound, each = 1 << 20, 256 << 10
-		defer SetMemoryBound(SetMemoryBound(bound))
+		defer MemoryBound.Store(MemoryBound.Swap(bound))
 		for _, b := range all {
 			p.data(b.id, false, strings.Repeat("a", each))
 			time.Sleep(time.Millisecond)
@@ -106,7 +106,7 @@ func TestAShortResponseIsEvictedAfterTheStreamsOfItsClient(t *testing.T) {
 		watch, p := s.watch()
 		list := s.send(Request{Target: "/", Host: "a", Short: true})
 		p.header(3, false, ":status", "200")
-		defer SetMemoryBound(SetMemoryBound(3 * streamWindow / 2))
+		defer MemoryBound.Store(MemoryBound.Swap(3 * streamWindow / 2))
 		p.data(3, false, strings.Repeat("a", streamWindow))
 		<-time.After(stallAfter)
 		p.data(1, false, strings.Repeat("a", streamWindow))

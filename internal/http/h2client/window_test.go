@@ -146,7 +146,7 @@ func TestStalledReadersSlowNobody(t *testing.T) {
 func TestFlowControlKeepsSlowReadersWithinTheBound(t *testing.T) {
 	play(t, func(_ *testing.T, s *scene) {
 		p := s.sending()
-		defer SetMemoryBound(SetMemoryBound(2 << 20))
+		defer MemoryBound.Store(MemoryBound.Swap(2 << 20))
 		var all []*Body
 		for i := range 20 {
 			all = append(all, p.open(fmt.Sprint(i)))
@@ -181,7 +181,7 @@ func TestAQuietStreamIsChargedNothing(t *testing.T) {
 func TestAQuietStreamThatBeganWithLittleGetsAWindowForLargeEvents(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		p := s.sending()
-		defer SetMemoryBound(SetMemoryBound(1 << 20))
+		defer MemoryBound.Store(MemoryBound.Swap(1 << 20))
 		b := p.open("ann")
 		first := credit(b)
 		time.Sleep(time.Second)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -45,7 +46,7 @@ func TestAnUnavailableGroupDoesNotCountAgainstTheAPIServer(t *testing.T) {
 func TestRetryAfterIsSentOnlyIfNothingWasProcessed(t *testing.T) {
 	for maybeProcessed, code := range map[bool]int{false: 503, true: 502} {
 		w := httptest.NewRecorder()
-		x := &exchange{Request: &Request{Cluster: new(Cluster), Listener: new(Listener), Writer: w,
+		x := &exchange{Request: &Request{Cluster: NewCluster("", poolOf(), new(fakecluster.Owner)), Listener: new(Listener), Writer: w,
 			HTTP: httptest.NewRequest(http.MethodGet, "/api", nil)}}
 		x.attempt.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
 		x.attempt.outcome, x.attempt.err, x.retry.maybeProcessed = outcomeConnectFailure, errors.New("connection refused"),

@@ -2,6 +2,7 @@ package forward_test
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -18,6 +19,15 @@ func TestOnlyALostResponseRepeatsAWrite(t *testing.T) {
 	fromHost := func(s localreply.Status) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.Write(w, r.Header.Get("Audit-Id")) })
 	}
+	unanswered := func(s localreply.Status) http.Handler {
+		s.Unanswered = true
+		return fromHost(s)
+	}
+	withoutHeader := func(s localreply.Status) http.Handler { // as a host of v0.15.0 responds
+		w := httptest.NewRecorder()
+		s.Write(w, "")
+		return fakeapi.Text(w.Code, w.Body.String())
+	}
 	for name, test := range map[string]struct {
 		first http.Handler
 		code  int
@@ -25,8 +35,10 @@ func TestOnlyALostResponseRepeatsAWrite(t *testing.T) {
 	}{
 		"a reset":              {fakeapi.RST(), 200, true},
 		"a truncated response": {fakeapi.RSTMidBody(100_000, 50_000), 200, true},
-		"a host's 502":         {fromHost(localreply.BadGateway("a:443, response header (reused connection): EOF")), 200, false},
-		"a host's 504":         {fromHost(localreply.Timeout("a:443, response header: the server is DOWN")), 200, false},
+		"a host's 502":         {unanswered(localreply.BadGateway("EOF")), 200, false},
+		"an older host's 502":  {withoutHeader(localreply.BadGateway("a:443, response header (reused connection): EOF")), 200, false},
+		"a host's 504":         {unanswered(localreply.Timeout("the server is DOWN")), 200, false},
+		"an older host's 504":  {withoutHeader(localreply.Timeout("a:443, response header: the server is DOWN")), 200, false},
 		"a host's revocation":  {fromHost(localreply.BadGateway("an operator has revoked the client")), 502, false},
 		"a gateway's 502":      {fakeapi.Text(502, "bad gateway"), 502, false},
 		"the server's own 504": {fakeapi.Timeout504(), 504, false},

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/testing/fakecluster"
 	"github.com/kuberelay/kuberelay/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
@@ -20,7 +21,7 @@ func (s senderWith) Credentials() Credentials { return s.credential }
 func TestARequestWithoutErrorsDoesNotAllocate(t *testing.T) {
 	const path = "/api/v1/namespaces/web/pods"
 	r := &Request{
-		Cluster: new(Cluster), Account: Account{Key: "ann"}, Sender: senderWith{credential: new(auth.Credential)},
+		Cluster: NewCluster("", poolOf(), new(fakecluster.Owner)), Account: Account{Key: "ann"}, Sender: senderWith{credential: new(auth.Credential)},
 		Result: Result{Upstream: "b"}, Path: path, Target: target.Parse(http.MethodGet, path, ""),
 	}
 	table := &r.Cluster.Steering

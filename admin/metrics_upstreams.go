@@ -37,7 +37,7 @@ var outcomes = []string{OutcomeSuccess, OutcomeThrottled, OutcomeServerError, Ou
 
 // Values of the label state.
 var (
-	upstreamStates = []string{"READY", "SUSPECT", "DEGRADED", "DOWN", "MISCONFIGURED"}
+	upstreamStates = []string{StateReady, StateSuspect, StateDegraded, StateDown, StateMisconfigured}
 	breakerStates  = []string{"closed", "half-open", "open"}
 )
 

@@ -137,6 +137,15 @@ const (
 	SourceDiscovered = "discovered" // read from the cluster's EndpointSlices
 )
 
+// The values of [UpstreamStatus.State]. Package health defines their meaning.
+const (
+	StateReady         = "READY"
+	StateSuspect       = "SUSPECT"
+	StateDegraded      = "DEGRADED"
+	StateDown          = "DOWN"
+	StateMisconfigured = "MISCONFIGURED"
+)
+
 // UpstreamStatus is one API server of a cluster.
 type UpstreamStatus struct {
 	ID          string    `json:"id"`                 // host:port, as `kuberelay drain` and the metrics name it

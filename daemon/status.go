@@ -208,7 +208,7 @@ func (r *statusReporter) clusters(g *generation) (wait func() []admin.ClusterSta
 func (r *statusReporter) failing(c *admin.ClusterStatus) bool {
 	after := time.Now().Add(-2 * time.Minute)
 	for i := range c.Upstreams {
-		if u := &c.Upstreams[i]; u.State == "READY" && u.Since.After(after) {
+		if u := &c.Upstreams[i]; u.State == admin.StateReady && u.Since.After(after) {
 			after = u.Since
 		}
 	}

@@ -121,7 +121,7 @@ func otherAddressWarnings(s admin.Status, cluster, server string) (warnings []st
 		return nil
 	}
 	inUse := slices.DeleteFunc(slices.Clone(s.Clusters[i].Upstreams), func(u admin.UpstreamStatus) bool {
-		return u.State == "DOWN" || u.Through != ""
+		return u.State == admin.StateDown || u.Through != ""
 	})
 	i = slices.IndexFunc(inUse, func(u admin.UpstreamStatus) bool { return u.Draining && (u.ID == server || u.Name == server) })
 	if i < 0 {

@@ -132,11 +132,11 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 			reason := u.Reason
 			if f := u.Failing; f != nil {
 				state += ",FAILING"
-				if u.State == "READY" {
+				if u.State == admin.StateReady {
 					reason = fmt.Sprintf("returned %d for %s, which another server served", f.Code, f.Kind)
 				}
 			}
-			if u.BreakerCause != "" && u.State == "READY" {
+			if u.BreakerCause != "" && u.State == admin.StateReady {
 				reason = u.BreakerCause
 			}
 			if u.Draining {

@@ -108,7 +108,7 @@ func (e *Enforcer) cluster(name string) *cluster.Cluster {
 func hasAlternative(c *cluster.Cluster, upstream string) bool {
 	status, _ := c.Status()()
 	return slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool {
-		unhealthy := slices.Contains([]string{"DEGRADED", "DOWN", "MISCONFIGURED"}, u.State)
+		unhealthy := slices.Contains([]string{admin.StateDegraded, admin.StateDown, admin.StateMisconfigured}, u.State)
 		return u.ID != upstream && !u.Draining && !unhealthy && u.Breaker != "open"
 	})
 }

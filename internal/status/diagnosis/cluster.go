@@ -85,7 +85,7 @@ func causeOf(u admin.UpstreamStatus) cause.Cause { return cause.Cause(u.Cause) }
 
 // mayServe gives a SUSPECT upstream the benefit of the doubt: it has failed at most once.
 func mayServe(u admin.UpstreamStatus) bool {
-	return u.State == "READY" || u.State == "SUSPECT" || (u.State != "DOWN" && causeOf(u).Serves())
+	return u.State == admin.StateReady || u.State == admin.StateSuspect || (u.State != admin.StateDown && causeOf(u).Serves())
 }
 
 // lastResortState returns the state of the upstreams that get a cluster's requests although they cannot serve them.
@@ -94,10 +94,10 @@ func lastResortState(c admin.ClusterStatus) string {
 	switch {
 	case slices.ContainsFunc(c.Upstreams, mayServe):
 		return ""
-	case hasState(c, "DEGRADED"):
-		return "DEGRADED"
-	case hasState(c, "MISCONFIGURED"):
-		return "MISCONFIGURED"
+	case hasState(c, admin.StateDegraded):
+		return admin.StateDegraded
+	case hasState(c, admin.StateMisconfigured):
+		return admin.StateMisconfigured
 	}
 	return ""
 }
@@ -119,14 +119,14 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 		severity = Warning
 		remedy = r.remedy(why, c)
 		facts = []string{"is " + u.Reason}
-	case u.State != "READY":
+	case u.State != admin.StateReady:
 		severity = Warning
 		remedy = r.remedy(why, c)
 		facts = []string{strings.TrimSuffix("is "+u.State+": "+u.Reason, ": ")}
 	case u.Failing != nil:
 		facts = []string{fmt.Sprintf("returned %d for %s, which another server served", u.Failing.Code, u.Failing.Kind)}
 	}
-	if breakerIsOpen(u) && u.State != "DOWN" {
+	if breakerIsOpen(u) && u.State != admin.StateDown {
 		if isLost(c) {
 			severity = Warning
 		}
@@ -136,7 +136,7 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 		// A daemon of v0.8.0 or earlier gives no cause.
 		facts = append(facts, "its circuit breaker is "+u.Breaker+" because "+cmp.Or(u.BreakerCause, "it failed requests"))
 	}
-	if u.State == "READY" && !u.Draining && (facts != nil || c.Failing) && onlyOlderBeside(c, u) {
+	if u.State == admin.StateReady && !u.Draining && (facts != nil || c.Failing) && onlyOlderBeside(c, u) {
 		facts = append(facts, "keeps all writes, because the other servers run an older version")
 		remedy = "if they fail only there, drain it; the older version drops fields that it does not know"
 	}
@@ -154,7 +154,7 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 func onlyOlderBeside(c admin.ClusterStatus, u admin.UpstreamStatus) (older bool) {
 	own, err := version.ParseGeneric(u.APIVersion)
 	for _, other := range c.Upstreams {
-		if other.ID != u.ID && other.State == "READY" && err == nil && u.APIVersion == c.APIVersion {
+		if other.ID != u.ID && other.State == admin.StateReady && err == nil && u.APIVersion == c.APIVersion {
 			order, _ := own.Compare(other.APIVersion) // 0 for an unknown version
 			if older = order > 0; !older {
 				break

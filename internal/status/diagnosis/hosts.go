@@ -163,7 +163,7 @@ func (r *report) relay(s admin.Status) {
 	for _, c := range s.Clusters {
 		var peers []string
 		for _, u := range c.Upstreams {
-			if u.Through != "" && u.State == "READY" && !slices.Contains(peers, u.Through) {
+			if u.Through != "" && u.State == admin.StateReady && !slices.Contains(peers, u.Through) {
 				peers = append(peers, u.Through)
 			}
 		}

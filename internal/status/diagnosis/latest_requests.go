@@ -59,7 +59,7 @@ func maxAges(c admin.ClusterStatus, now time.Time) (forSuccess, forFailure time.
 		if checksFail {
 			forSuccess = min(forSuccess, now.Sub(u.Since))
 		}
-		if u.State == "READY" {
+		if u.State == admin.StateReady {
 			forFailure = min(forFailure, now.Sub(u.Since))
 		}
 	}

@@ -25,7 +25,7 @@ func preventsStart(c admin.ClusterStatus, u admin.UpstreamStatus) bool {
 	}
 	hasServers := slices.ContainsFunc(c.Upstreams, func(other admin.UpstreamStatus) bool { return other.Source == admin.SourceFlag })
 	return hasServers && slices.ContainsFunc(c.Upstreams, func(other admin.UpstreamStatus) bool {
-		return isConfigured(other) && other.State != "DOWN" && other.State != "MISCONFIGURED"
+		return isConfigured(other) && other.State != admin.StateDown && other.State != admin.StateMisconfigured
 	})
 }
 

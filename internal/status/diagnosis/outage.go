@@ -48,7 +48,7 @@ func Outage(c admin.ClusterStatus, credentials []admin.CredentialStatus, clients
 func failsRequests(credential admin.CredentialStatus, c admin.ClusterStatus) bool {
 	why := cause.Cause(credential.Cause)
 	if why == cause.KubeconfigExpired { // if a server accepts it, this host's clock is ahead
-		return !hasState(c, "READY")
+		return !hasState(c, admin.StateReady)
 	}
 	return why.Severity() == cause.Error
 }

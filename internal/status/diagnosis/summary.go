@@ -152,6 +152,6 @@ func servesByAnyRoute(c admin.ClusterStatus, server admin.UpstreamStatus) bool {
 
 // serves reports whether clients can use an upstream. They can although the health checks' credential is refused.
 func serves(u admin.UpstreamStatus) bool {
-	onlyWarns := u.State != "DOWN" && causeOf(u).Severity() == cause.Warning && causeOf(u) != cause.HostDrained
-	return (u.State == "READY" || onlyWarns) && !breakerIsOpen(u)
+	onlyWarns := u.State != admin.StateDown && causeOf(u).Severity() == cause.Warning && causeOf(u) != cause.HostDrained
+	return (u.State == admin.StateReady || onlyWarns) && !breakerIsOpen(u)
 }

@@ -5,10 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/client-go/rest"
-
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
 
@@ -179,7 +176,3 @@ type AllowedImpersonation struct {
 func (c *KubeconfigRef) Equal(other KubeconfigRef) bool {
 	return c.Path == other.Path && c.Context == other.Context
 }
-
-// Load reads the file again and returns client-go's configuration for the context, as
-// [source.Kubeconfig.Load] does.
-func (c *KubeconfigRef) Load() (*rest.Config, error) { return source.Kubeconfig(*c).Load() }

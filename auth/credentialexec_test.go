@@ -20,6 +20,7 @@ import (
 	clientauthenticationv1 "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
@@ -384,5 +385,14 @@ func TestNoSecretOfACredentialIsEverShown(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAPluginHasItsConfiguredTimeout(t *testing.T) {
+	for configured, want := range map[time.Duration]time.Duration{0: source.DaemonTimeout, time.Minute: time.Minute} {
+		u, err := (&ExecConfig{Command: "echo", Timeout: configured}).user()
+		if err != nil || u.Timeout != want {
+			t.Errorf("with %v: %+v, %v, want a timeout of %v", configured, u, err, want)
+		}
 	}
 }

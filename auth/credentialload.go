@@ -32,16 +32,27 @@ func (c *CredentialConfig) user(post source.Post) (*source.User, error) {
 	case c.ClientCertificate != nil:
 		return source.ClientCertificate(c.ClientCertificate.CertFile, c.ClientCertificate.KeyFile)
 	case c.Exec != nil:
-		return source.Plugin(*c.Exec).User()
+		return c.Exec.user()
 	case c.Kubeconfig != nil:
-		return source.Kubeconfig(*c.Kubeconfig).User()
+		return c.Kubeconfig.User()
 	case c.ServiceAccountToken != nil:
-		return source.ServiceAccount(*c.ServiceAccountToken).User(post), nil
+		return c.ServiceAccountToken.user(post), nil
 	case c.Caller:
 		return source.Caller(), nil
 	default:
 		return nil, errNoSource
 	}
+}
+
+func (c *ExecConfig) user() (*source.User, error) {
+	u, err := source.Plugin(c.Command, c.Args, c.Env)
+	if err != nil {
+		return nil, err
+	}
+	if c.Timeout > 0 {
+		u.Timeout = c.Timeout
+	}
+	return u, nil
 }
 
 // Files returns the files of c that hold a secret. For a kubeconfig that can be read, these include
@@ -53,7 +64,7 @@ func (c CredentialConfig) Files() []string {
 	case c.ClientCertificate != nil && c.ClientCertificate.KeyFile != "":
 		return []string{c.ClientCertificate.KeyFile}
 	case c.Kubeconfig != nil && c.Kubeconfig.Path != "":
-		return source.Kubeconfig(*c.Kubeconfig).SecretFiles()
+		return c.Kubeconfig.secretFiles()
 	default:
 		return nil
 	}

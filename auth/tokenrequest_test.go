@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/auth/source"
 )
 
 func sorted(s []string) []string { return slices.Sorted(slices.Values(s)) }
@@ -190,5 +192,33 @@ func TestTokenRecoversWithItsCluster(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestATokenRequestIsBoundToItsClusterAndExplainsRefusals(t *testing.T) {
+	a := ServiceAccountToken{Credential: "broker", Cluster: "prod", Namespace: "team", ServiceAccount: "dev"}
+	answer := source.Answer{Body: tokenAnswer("tok", time.Now().Add(time.Hour)), Status: http.StatusCreated, Generation: 7}
+	var failure error
+	u := a.user(func(_ context.Context, cluster, credential, path string, _ []byte) (source.Answer, error) {
+		if cluster != "prod" || credential != "broker" || path != "/api/v1/namespaces/team/serviceaccounts/dev/token" {
+			t.Errorf("asked %s as %s for %s", cluster, credential, path)
+		}
+		return answer, failure
+	})
+	c, err := u.Fetch(t.Context())
+	if err != nil || c.Authorization.Reveal() != "Bearer tok" || c.Bound != (source.Bound{Cluster: "prod", Generation: 7}) {
+		t.Errorf("%+v, %v", c, err)
+	}
+	for status, want := range map[int]string{
+		401: "does not accept credential", 403: "may not request it", 404: "does not exist", 422: "check ttl and audiences", 503: "the cluster returned HTTP 503",
+	} {
+		answer.Status = status
+		if _, err := u.Fetch(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%d: error %v, want %q", status, err, want)
+		}
+	}
+	failure = errors.New("no upstream is usable")
+	if _, err := u.Fetch(t.Context()); !errors.Is(err, failure) {
+		t.Errorf("error %v", err)
 	}
 }

@@ -42,7 +42,7 @@ func TestHashCoversWhatHostsShare(t *testing.T) {
 			if got := build(c.change).Hash(); (got == same) != c.same {
 				t.Errorf("hash %s and %s, want the same: %t", got, same, c.same)
 			}
-			if got := maps.Equal(build(c.change).SectionHashes(), SectionHashes(build(func(*Configuration) {}))); got != c.same {
+			if got := maps.Equal(build(c.change).SectionHashes(), build(func(*Configuration) {}).SectionHashes()); got != c.same {
 				t.Errorf("all sections have the same hash: %t, want %t", got, c.same)
 			}
 		})

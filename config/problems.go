@@ -14,6 +14,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
+// Problems are all errors in a configuration, in the order of its file.
+type Problems = strictyaml.Problems
+
 // problems collects errors.
 type problems strictyaml.Problems
 

@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
@@ -65,7 +64,7 @@ func (cs *clients) newClient(g *generation, c *config.Client, policies map[strin
 	count := cs.counts.Of(c.Name, c.Limits)
 	client := &accesscontrol.Client{
 		Name: c.Name, Grants: make(map[string]*accesscontrol.Grant, len(c.Grants)),
-		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus, Allowed: header.Allowed(c.AllowImpersonation),
+		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus, Allowed: c.AllowImpersonation,
 	}
 	for i := range c.Grants {
 		terms, err := cs.termsOf(g, &c.Grants[i], policies)

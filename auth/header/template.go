@@ -42,7 +42,7 @@ func (t *Template) For(person string, groups []string) (*As, error) {
 	u := t.User
 	u.User = strings.ReplaceAll(u.User, PersonMark, person)
 	if strings.HasPrefix(u.User, systemPrefix) {
-		return nil, fmt.Errorf("the user name %q is reserved for Kubernetes", message.Cut(u.User, maxQuoted))
+		return nil, fmt.Errorf("the user name %q is reserved for Kubernetes", message.Cut(u.User, MaxQuoted))
 	}
 	u.Groups = slices.Clone(u.Groups)
 	for _, group := range groups {

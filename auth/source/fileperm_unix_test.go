@@ -20,10 +20,10 @@ import (
 func TestTheDirectoryOfAMissingPluginCounts(t *testing.T) {
 	dir := t.TempDir()
 	plugin := filepath.Join(dir, "plugin")
-	if err := errors.Join(checkProgram(plugin), os.Chmod(dir, 0o777), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
+	if err := errors.Join(CheckProgram(plugin), os.Chmod(dir, 0o777), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	if err := checkProgram(plugin); !errors.As(err, new(*fileperm.Error)) {
+	if err := CheckProgram(plugin); !errors.As(err, new(*fileperm.Error)) {
 		t.Errorf("%v, want it refused", err)
 	}
 }

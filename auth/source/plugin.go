@@ -310,44 +310,32 @@ func (p *execPlugin) notInstalled() error {
 	return errors.New("not installed: " + message.Cut(hint, maxInstallHint))
 }
 
-// Plugin is a client-go credential plugin of client.authentication.k8s.io/v1 or v1beta1 that runs in
-// a daemon, without a terminal.
-type Plugin struct {
-	Command string
-	Args    []string
-	Env     map[string]string
-	Timeout time.Duration // 0: [DaemonTimeout]
-}
-
-// User checks the plugin's settings as if they were in a kubeconfig. It does not run the plugin.
-func (p Plugin) User() (*User, error) {
-	if err := checkProgram(p.Command); err != nil {
+// Plugin returns the user of a credential plugin of client.authentication.k8s.io/v1 or v1beta1 that runs in a daemon,
+// without a terminal. It checks the settings as if they were in a kubeconfig, and does not run the plugin.
+func Plugin(command string, args []string, env map[string]string) (*User, error) {
+	if err := CheckProgram(command); err != nil {
 		return nil, err
 	}
-	if filepath.Base(p.Command) != p.Command { // a run cleans the path, and would look up ./name in PATH
+	if filepath.Base(command) != command { // a run cleans the path, and would look up ./name in PATH
 		var err error
-		if p.Command, err = filepath.Abs(p.Command); err != nil {
+		if command, err = filepath.Abs(command); err != nil {
 			return nil, fmt.Errorf("cannot resolve the plugin's path: %w", err)
 		}
 	}
 	config := &clientcmdapi.ExecConfig{
-		Command:         p.Command,
-		Args:            p.Args,
+		Command:         command,
+		Args:            args,
 		APIVersion:      "client.authentication.k8s.io/v1",
 		InteractiveMode: clientcmdapi.NeverExecInteractiveMode,
 	}
-	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
-		config.Env = append(config.Env, clientcmdapi.ExecEnvVar{Name: name, Value: p.Env[name]})
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		config.Env = append(config.Env, clientcmdapi.ExecEnvVar{Name: name, Value: env[name]})
 	}
-	plugin, err := newExecPlugin(&rest.Config{Host: placeholderServer, ExecProvider: config})
+	plugin, err := newExecPlugin(&rest.Config{Host: PlaceholderServer, ExecProvider: config})
 	if err != nil {
 		return nil, err
 	}
 	plugin.confine()
 	plugin.anyVersion = true
-	s := plugin.source(DaemonTimeout)
-	if p.Timeout > 0 {
-		s.Timeout = p.Timeout
-	}
-	return &User{Source: s}, nil
+	return &User{Source: plugin.source(DaemonTimeout)}, nil
 }

@@ -19,7 +19,7 @@ echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","s
 		t.Fatal(err)
 	}
 	for _, command := range []string{filepath.Join(dir, "get-token"), "./get-token"} {
-		user, err := Plugin{Command: command}.User()
+		user, err := Plugin(command, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -288,11 +288,11 @@ func TestSettingsThatAreRefused(t *testing.T) {
 func TestPluginOfADaemon(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "the daemon's")
 	path := script(t, `[ -z "$NOTIFY_SOCKET" ] || exit 9; `+answer(`{"token":"'"$TOKEN"'"}`)).config.Command
-	u, err := Plugin{Command: path, Env: map[string]string{"TOKEN": "tok"}, Timeout: time.Minute}.User()
+	u, err := Plugin(path, nil, map[string]string{"TOKEN": "tok"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if u.Timeout != time.Minute || u.Kind != "exec plugin "+path {
+	if u.Timeout != DaemonTimeout || u.Kind != "exec plugin "+path {
 		t.Errorf("timeout %v of %s", u.Timeout, u.Kind)
 	}
 	if c, err := u.Fetch(t.Context()); err != nil || c.Authorization.Reveal() != "Bearer tok" {
@@ -303,7 +303,7 @@ func TestPluginOfADaemon(t *testing.T) {
 func TestAConfiguredPluginMayPrintEitherVersion(t *testing.T) {
 	for version, accepted := range map[string]bool{"v1": true, "v1beta1": true, "v1alpha1": false} {
 		output := `{"apiVersion":"client.authentication.k8s.io/` + version + `","kind":"ExecCredential","status":{"token":"t"}}`
-		user, err := Plugin{Command: "echo", Args: []string{output}}.User()
+		user, err := Plugin("echo", []string{output}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

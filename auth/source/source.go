@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,8 +64,12 @@ type Bound struct {
 	Generation uint64 // of the cluster's endpoint
 }
 
-// anonymous is the kind of an anonymous user's source.
-const anonymous = "no credential"
+// Anonymous is the kind of an anonymous user's source.
+const Anonymous = "no credential"
+
+// PlaceholderServer is a placeholder for the server of a credential. A credential has no server of its own,
+// because requests go to the cluster that a grant names.
+const PlaceholderServer = "https://cluster.invalid"
 
 // Interactive returns the source of c's user for a process that a person runs, so an exec plugin
 // may use the terminal. server is c's server, including any user info, and certificate is c's
@@ -76,6 +81,11 @@ func Interactive(c *rest.Config, server *url.URL, certificate *tls.Certificate) 
 // Trusted is like [Interactive], but does not run an exec plugin that other users can have replaced.
 func Trusted(c *rest.Config, server *url.URL, certificate *tls.Certificate) (*Source, error) {
 	return choose(c, server, certificate, trustedPlugin)
+}
+
+// Confined is like [Trusted], but an exec plugin has no terminal, and does not see systemd's variables.
+func Confined(c *rest.Config, server *url.URL, certificate *tls.Certificate) (*Source, error) {
+	return choose(c, server, certificate, daemonPlugin)
 }
 
 // choose picks the credential of c as client-go does. A token file, a token and basic auth come
@@ -108,7 +118,7 @@ func choose(
 	case certificate != nil:
 		return &Source{Kind: "client certificate", Fixed: &Credential{}}, nil
 	default:
-		return &Source{Kind: anonymous, Fixed: &Credential{}}, nil
+		return &Source{Kind: Anonymous, Fixed: &Credential{}}, nil
 	}
 }
 
@@ -151,4 +161,16 @@ func bearerCredential(token string) (*Credential, error) {
 		Authorization: secret.New("Bearer " + token),
 		Validity:      Validity{Expiry: expiry.OfToken(token)},
 	}, nil
+}
+
+// Files returns the files that c names.
+func Files(c *rest.Config) []string {
+	paths := []string{c.CAFile, c.CertFile, c.KeyFile, c.BearerTokenFile}
+	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
+}
+
+// Impersonated returns the user whom c impersonates; nil: none.
+func Impersonated(c *rest.Config) (*header.As, error) {
+	i := c.Impersonate
+	return header.NewAs(header.User{User: i.UserName, UID: i.UID, Groups: i.Groups, Extra: i.Extra})
 }

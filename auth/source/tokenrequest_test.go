@@ -21,7 +21,7 @@ func FuzzTokenRequestAnswer(f *testing.F) {
 	f.Add([]byte(`{"kind":"Status","apiVersion":"v1","status":"Failure"}`))
 	f.Add([]byte(`{"kind":"TokenRequest","apiVersion":"authentication.k8s.io/v1","status":null}`))
 	f.Fuzz(func(t *testing.T, answer []byte) {
-		c, err := tokenRequestCredential(answer, now)
+		c, err := DecodeTokenRequest(answer, now)
 		if err != nil {
 			return
 		}

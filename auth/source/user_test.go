@@ -1,14 +1,12 @@
 package source
 
 import (
-	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,7 +59,7 @@ func TestInteractivePicksTheCredentialAsClientGoDoes(t *testing.T) {
 		kind   string // or the error
 		header string // "": none, or it must be fetched
 	}{
-		"nothing":                        {rest.Config{}, "https://a", anonymous, ""},
+		"nothing":                        {rest.Config{}, "https://a", Anonymous, ""},
 		"a token":                        {rest.Config{BearerToken: "t", TLSClientConfig: withCertificate}, "https://a", "token", "Bearer t"},
 		"a token file before a token":    {rest.Config{BearerToken: "t", BearerTokenFile: tokenFile}, "https://a", "token file " + tokenFile, "Bearer from-file"},
 		"a token for a missing file":     {rest.Config{BearerToken: "t", BearerTokenFile: "/missing"}, "https://a", "token file /missing", "Bearer t"},
@@ -69,7 +67,7 @@ func TestInteractivePicksTheCredentialAsClientGoDoes(t *testing.T) {
 		"a password":                     {rest.Config{Username: "u", Password: "p"}, "https://a", "user name and password", "Basic dTpw"},
 		"a token and a password":         {rest.Config{BearerToken: "t", Username: "u"}, "https://a", "both a token and a user name", ""},
 		"a plugin":                       {rest.Config{ExecProvider: plugin}, "https://a", "exec plugin aws", ""},
-		"a plugin for plain HTTP":        {rest.Config{ExecProvider: plugin}, "http://a", anonymous, ""},
+		"a plugin for plain HTTP":        {rest.Config{ExecProvider: plugin}, "http://a", Anonymous, ""},
 		"a certificate before a plugin":  {rest.Config{ExecProvider: plugin, TLSClientConfig: withCertificate}, "https://a", "client certificate", ""},
 		"a provider with a certificate":  {rest.Config{AuthProvider: oidc, TLSClientConfig: withCertificate}, "https://a", "auth-provider oidc", ""},
 		"a plugin and a provider":        {rest.Config{AuthProvider: oidc, ExecProvider: plugin}, "https://a", "both exec and auth-provider", ""},
@@ -157,105 +155,22 @@ func TestFilesOfADaemon(t *testing.T) {
 	}
 }
 
-const kubeconfigYAML = `
-apiVersion: v1
-kind: Config
-current-context: x
-clusters: [{name: c, cluster: {server: "https://10.0.0.1:6443"}}, {name: proxied, cluster: {server: "https://a", proxy-url: "ftp://u:` + canary + `@b"}}, {name: none, cluster: {}}]
-contexts:
-- {name: x, context: {cluster: c, user: alice}}
-- {name: files, context: {cluster: c, user: files}}
-- {name: proxied, context: {cluster: proxied, user: alice}}
-- {name: nowhere, context: {cluster: none, user: alice}}
-- {name: nobody, context: {cluster: c}}
-- {name: stranger, context: {cluster: c, user: stranger}}
-- {name: anonymous, context: {cluster: c, user: anonymous}}
-- {name: provider, context: {cluster: c, user: provider}}
-- {name: plugin, context: {cluster: c, user: plugin}}
-- {name: missing, context: {cluster: c, user: missing}}
-users:
-- {name: alice, user: {token: tok, as: bob, as-groups: [dev]}}
-- {name: files, user: {tokenFile: TOKEN}}
-- {name: anonymous, user: {}}
-- {name: provider, user: {auth-provider: {name: oidc}}}
-- {name: plugin, user: {exec: {command: /bin/sh, apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never, provideClusterInfo: true}}}
-- {name: missing, user: {client-certificate: /missing, client-key: /missing}}
-`
-
-func TestKubeconfig(t *testing.T) {
-	token := file(t, "from-file")
-	path := file(t, strings.ReplaceAll(kubeconfigYAML, "TOKEN", token))
-	u, err := Kubeconfig{Path: path}.User()
-	if err != nil || u.Fixed.Authorization.Reveal() != "Bearer tok" || u.As.User() != "bob" {
-		t.Fatalf("the current context: %+v, %v", u, err)
-	}
-	c, err := Kubeconfig{Path: path, Context: "x"}.Load()
-	if err != nil || c.Host != "https://10.0.0.1:6443" {
-		t.Errorf("the cluster: %+v, %v", c, err)
-	}
-	if u, err := (Kubeconfig{Path: path, Context: "plugin"}).User(); err != nil || u.Kind != "exec plugin /bin/sh" {
-		t.Errorf("a plugin: %+v, %v", u, err)
-	}
-	if diff := cmp.Diff([]string{path, token}, Kubeconfig{Path: path, Context: "files"}.SecretFiles()); diff != "" {
-		t.Errorf("secret files (-want +got):\n%s", diff)
-	}
-	for context, want := range map[string]string{
-		"proxied":   errProxyURL.Error(),
-		"nowhere":   "no server found",
-		"stranger":  `the user "stranger" does not exist`,
-		"y":         `has no context "y"`,
-		"nobody":    "the context has no user",
-		"anonymous": "anonymous access is refused",
-		"provider":  "is not supported in a daemon",
-		"missing":   "/missing",
-	} {
-		k := Kubeconfig{Path: path, Context: context}
-		_, err := k.Load()
-		if err == nil {
-			_, err = k.User()
-		}
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), canary) {
-			t.Errorf("%s: error %v, want %q", context, err, want)
-		}
-	}
-	for content, want := range map[string]string{
-		"users: [" + canary:                  "is not a valid kubeconfig",
-		"apiVersion: v1\nkind: Config\n":     "has no current-context",
-		"apiVersion: v1\nkind: Config\nx: {": "is not a valid kubeconfig",
-	} {
-		if _, err := (Kubeconfig{Path: file(t, content)}).Load(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), canary) {
-			t.Errorf("error %v, want %q", err, want)
-		}
-	}
-	if _, err := (Kubeconfig{Path: "/missing"}).Load(); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a missing file: %v", err)
+func TestADaemonsPluginHasTheDaemonsTimeout(t *testing.T) {
+	c := &rest.Config{ExecProvider: &clientcmdapi.ExecConfig{
+		Command: "aws", APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: clientcmdapi.NeverExecInteractiveMode,
+	}}
+	s, err := Confined(c, &url.URL{Scheme: "https", Host: "a"}, nil)
+	if err != nil || s.Kind != "exec plugin aws" || s.Timeout != DaemonTimeout {
+		t.Errorf("%+v, %v", s, err)
 	}
 }
 
-func TestServiceAccountTokens(t *testing.T) {
-	a := ServiceAccount{Credential: "broker", Cluster: "prod", Namespace: "team", ServiceAccount: "dev"}
-	answer := Answer{Body: tokenAnswer("tok", time.Now().Add(time.Hour)), Status: http.StatusCreated, Generation: 7}
-	var failure error
-	u := a.User(func(_ context.Context, cluster, credential, path string, _ []byte) (Answer, error) {
-		if cluster != "prod" || credential != "broker" || path != "/api/v1/namespaces/team/serviceaccounts/dev/token" {
-			t.Errorf("asked %s as %s for %s", cluster, credential, path)
-		}
-		return answer, failure
-	})
-	c, err := u.Fetch(t.Context())
-	if err != nil || c.Authorization.Reveal() != "Bearer tok" || c.Bound != (Bound{"prod", 7}) {
-		t.Errorf("%+v, %v", c, err)
+func TestAConfigNamesItsFilesAndItsImpersonatedUser(t *testing.T) {
+	c := &rest.Config{CAFile: "ca", BearerTokenFile: "token", Impersonate: rest.ImpersonationConfig{UserName: "bob"}}
+	if got := Files(c); !slices.Equal(got, []string{"ca", "token"}) {
+		t.Errorf("files %q, want ca and token", got)
 	}
-	for status, want := range map[int]string{
-		401: "does not accept credential", 403: "may not request it", 404: "does not exist", 422: "check ttl and audiences", 503: "the cluster returned HTTP 503",
-	} {
-		answer.Status = status
-		if _, err := u.Fetch(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%d: error %v, want %q", status, err, want)
-		}
-	}
-	failure = errors.New("no upstream is usable")
-	if _, err := u.Fetch(t.Context()); !errors.Is(err, failure) {
-		t.Errorf("error %v", err)
+	if as, err := Impersonated(c); err != nil || as.User() != "bob" {
+		t.Errorf("impersonates %q, %v, want bob", as.User(), err)
 	}
 }

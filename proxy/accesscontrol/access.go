@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
@@ -57,7 +58,7 @@ type Client struct {
 	Seen    *Seen
 	Surplus *Surplus
 	// Allowed says whom the client may impersonate with --as.
-	Allowed header.Allowed
+	Allowed auth.AllowedImpersonation
 	// People has a Client for each person, if this client represents many people. It is nil for a client that
 	// is one person or program.
 	People *People

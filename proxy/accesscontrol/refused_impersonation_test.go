@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/auth"
 )
 
 func TestARefusedImpersonationGetsOnlyAdviceThatHelps(t *testing.T) {
@@ -14,15 +14,15 @@ func TestARefusedImpersonationGetsOnlyAdviceThatHelps(t *testing.T) {
 	extra := http.Header{"Impersonate-User": {"ann"}, "Impersonate-Extra-Scopes": {"a"}}
 	for name, c := range map[string]struct {
 		asked   http.Header
-		allowed header.Allowed
+		allowed auth.AllowedImpersonation
 		flags   string
 		advice  string
 	}{
-		"a user under serve":            {user, header.Allowed{}, "", "operator about allowImpersonation"},
-		"a UID under serve":             {uid, header.Allowed{Users: []string{"ann"}}, "", "leave out --as-uid and --as-user-extra"},
-		"a UID under run":               {uid, header.Allowed{Anyone: true}, "", "or give these flags to kuberelay run itself"},
-		"an extra under run":            {extra, header.Allowed{Anyone: true}, "", "or give these flags to kuberelay run itself"},
-		"a UID under a restricting run": {uid, header.Allowed{}, "--read-only", "or give them to kuberelay run itself"},
+		"a user under serve":            {user, auth.AllowedImpersonation{}, "", "operator about allowImpersonation"},
+		"a UID under serve":             {uid, auth.AllowedImpersonation{Users: []string{"ann"}}, "", "leave out --as-uid and --as-user-extra"},
+		"a UID under run":               {uid, auth.AllowedImpersonation{Anyone: true}, "", "or give these flags to kuberelay run itself"},
+		"an extra under run":            {extra, auth.AllowedImpersonation{Anyone: true}, "", "or give these flags to kuberelay run itself"},
+		"a UID under a restricting run": {uid, auth.AllowedImpersonation{}, "--read-only", "or give them to kuberelay run itself"},
 	} {
 		_, err := c.allowed.Resolve(nil, c.asked)
 		if got := refusedImpersonation(err, c.asked, &c.allowed, c.flags); got.Code != http.StatusForbidden || !strings.HasSuffix(got.Message, c.advice) {

@@ -10,7 +10,6 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
@@ -39,7 +38,7 @@ func (c *cluster) checkNotServed(ctx context.Context, cfg *config.Configuration)
 // isSameAs reports whether served is the cluster c, whose UID is uid. That is so if they share a server
 // URL, if c issued the served cluster's token, or if their UIDs are equal.
 func (c *cluster) isSameAs(ctx context.Context, uid string, served *config.Cluster) bool {
-	file, err := source.Kubeconfig(served.Kubeconfig).Read()
+	file, err := served.Kubeconfig.Read()
 	if err != nil {
 		return false // kuberelay check reports that
 	}

@@ -11,7 +11,6 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
@@ -19,7 +18,7 @@ import (
 
 // serverOf returns the server in the kubeconfig of a configuration's cluster.
 func serverOf(c *config.Cluster) (*api.Cluster, error) {
-	k, err := source.Kubeconfig(c.Kubeconfig).Read()
+	k, err := c.Kubeconfig.Read()
 	if errors.As(err, new(*keptcontext.AmbiguousError)) {
 		return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 	}

@@ -35,7 +35,7 @@ func (c *credential) inputs() []string {
 		return []string{pluginPath(c.Exec.Command)}
 	case c.Kubeconfig != nil:
 		all := kubeconfigInputs(*c.Kubeconfig)
-		if user, err := source.Kubeconfig(*c.Kubeconfig).User(); err == nil { // its context needs no cluster
+		if user, err := c.Kubeconfig.User(); err == nil { // its context needs no cluster
 			all = append(all, user.Files...)
 		}
 		return all

@@ -1,4 +1,4 @@
-package source
+package auth
 
 import (
 	"errors"
@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
@@ -14,31 +13,20 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// placeholderServer is a placeholder for the server of a credential. A credential has no server of its own,
-// because requests go to the cluster that a grant names.
-const placeholderServer = "https://cluster.invalid"
-
 // errProxyURL replaces clientcmd's error, which quotes the URL and with it the password.
 var errProxyURL = errors.New("the cluster's proxy-url is not valid: want an http, https or socks5 URL")
-
-// Kubeconfig is a context of a kubeconfig file.
-type Kubeconfig struct {
-	Path    string
-	Context string             // "": the context that Kept chooses
-	Kept    *keptcontext.Entry // nil: the file's current-context
-}
 
 // Load reads the file again and returns client-go's configuration for the context. It uses only the
 // file, and never the environment, the pod's service account or a default server. An error names
 // the file and what is missing, and quotes nothing from the file but names.
-func (c Kubeconfig) Load() (*rest.Config, error) {
+func (c *KubeconfigRef) Load() (*rest.Config, error) {
 	k, err := c.open()
 	if err != nil {
 		return nil, err
@@ -55,7 +43,7 @@ func (c Kubeconfig) Load() (*rest.Config, error) {
 
 // userConfig is like Load, but loads only the user. A placeholder replaces the context's cluster,
 // unless the user's plugin needs the cluster's information.
-func (c Kubeconfig) userConfig() (*rest.Config, error) {
+func (c *KubeconfigRef) userConfig() (*rest.Config, error) {
 	k, err := c.open()
 	if err != nil {
 		return nil, err
@@ -66,7 +54,7 @@ func (c Kubeconfig) userConfig() (*rest.Config, error) {
 	}
 	if user.Exec == nil || !user.Exec.ProvideClusterInfo {
 		k.context.Cluster = "elsewhere"
-		k.file.Clusters[k.context.Cluster] = &clientcmdapi.Cluster{Server: placeholderServer}
+		k.file.Clusters[k.context.Cluster] = &clientcmdapi.Cluster{Server: source.PlaceholderServer}
 	}
 	return k.restConfig()
 }
@@ -85,7 +73,7 @@ func (k *kubeconfigContext) String() string {
 
 // Read returns the whole file, with the context to use as its CurrentContext. It does not check that the context
 // exists, or who may read the file.
-func (c Kubeconfig) Read() (*clientcmdapi.Config, error) {
+func (c *KubeconfigRef) Read() (*clientcmdapi.Config, error) {
 	if c.Context == "" {
 		return c.Kept.Read(c.Path)
 	}
@@ -99,7 +87,7 @@ func (c Kubeconfig) Read() (*clientcmdapi.Config, error) {
 
 // open reads the file and finds the context. It fails if the context names a user that does not
 // exist, because client-go would then send anonymous requests.
-func (c Kubeconfig) open() (*kubeconfigContext, error) {
+func (c *KubeconfigRef) open() (*kubeconfigContext, error) {
 	if err := refusePipes(c.Path); err != nil {
 		return nil, err
 	}
@@ -130,7 +118,7 @@ func (c Kubeconfig) open() (*kubeconfigContext, error) {
 
 // readable returns an [*fs.PathError] if the file cannot be read. client-go's error for that case does not
 // wrap the reason, and looks as if the content were wrong.
-func (c Kubeconfig) readable() error {
+func (c *KubeconfigRef) readable() error {
 	_, err := bounded.ReadFile(c.Path)
 	file, ok := errors.AsType[*fs.PathError](err)
 	if !ok {
@@ -211,7 +199,7 @@ func pathError(err error) *fs.PathError {
 }
 
 // User reads the context's user. The context's cluster matters only to a plugin with provideClusterInfo.
-func (c Kubeconfig) User() (*User, error) {
+func (c *KubeconfigRef) User() (*source.User, error) {
 	config, err := c.userConfig()
 	if err != nil {
 		return nil, err
@@ -220,28 +208,28 @@ func (c Kubeconfig) User() (*User, error) {
 		return nil, fmt.Errorf("kubeconfig %s: auth-provider %q is not supported in a daemon: client-go shares its tokens between users (kubernetes/kubernetes#78509); use exec instead",
 			c.Path, config.AuthProvider.Name)
 	}
-	u := &User{Files: Files(config)}
-	if u.Certificate, err = ReadCertificate(config); err != nil {
+	u := &source.User{Files: source.Files(config)}
+	if u.Certificate, err = source.ReadCertificate(config); err != nil {
 		return nil, err
 	}
-	server, err := url.Parse(placeholderServer)
+	server, err := url.Parse(source.PlaceholderServer)
 	if err != nil {
 		return nil, err
 	}
-	if u.Source, err = choose(config, server, u.Certificate, daemonPlugin); err != nil {
+	if u.Source, err = source.Confined(config, server, u.Certificate); err != nil {
 		return nil, err
 	}
-	if u.Kind == anonymous {
+	if u.Kind == source.Anonymous {
 		return nil, fmt.Errorf("kubeconfig %s: the context's user has no credential, and anonymous access is refused", c.Path)
 	}
-	u.Identity = Identify(string(u.Identity[:]), CertificateDER(u.Certificate))
-	u.As, err = Impersonated(config)
+	u.Identity = source.Identify(string(u.Identity[:]), source.CertificateDER(u.Certificate))
+	u.As, err = source.Impersonated(config)
 	return u, err
 }
 
-// SecretFiles returns the kubeconfig and, as far as it can be read, the secret files that
+// secretFiles returns the kubeconfig and, as far as it can be read, the secret files that
 // the context's user names.
-func (c Kubeconfig) SecretFiles() []string {
+func (c *KubeconfigRef) secretFiles() []string {
 	files := []string{c.Path}
 	if config, err := c.userConfig(); err == nil {
 		for _, path := range []string{config.BearerTokenFile, config.KeyFile} {
@@ -251,16 +239,4 @@ func (c Kubeconfig) SecretFiles() []string {
 		}
 	}
 	return files
-}
-
-// Files returns the files that c names.
-func Files(c *rest.Config) []string {
-	paths := []string{c.CAFile, c.CertFile, c.KeyFile, c.BearerTokenFile}
-	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
-}
-
-// Impersonated returns the user whom c impersonates; nil: none.
-func Impersonated(c *rest.Config) (*header.As, error) {
-	i := c.Impersonate
-	return header.NewAs(header.User{User: i.UserName, UID: i.UID, Groups: i.Groups, Extra: i.Extra})
 }

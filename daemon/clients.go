@@ -49,7 +49,7 @@ func newClients(b *base) *clients {
 	cs := &clients{base: b, now: time.Now, issuers: identify.NewIssuers(time.Now), users: identify.NewUsers()}
 	cs.key.Path = b.options.signingKeyFile(b.initial)
 	cs.key.Key = signingkey.Load(cs.key.Path, b.log)
-	cs.minter = identify.NewMinterWithKey(cs.key.Key, time.Now)
+	cs.minter = identify.NewMinter(cs.key.Key, time.Now)
 	cs.shells = recording.New(b.log.Named("recording"), func(n recording.Notice) {
 		observe.Recordings(cs.access.Load().Audit, n)
 	})

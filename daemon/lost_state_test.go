@@ -57,7 +57,7 @@ func TestATokenOfAnotherHostRevokesItsOwnerOrNobody(t *testing.T) {
 	operator := admin.NewClient(r.Path("control.sock"))
 	defer operator.Close()
 	tokenOf := func(client string) string { // with the uid that the client local has here
-		token, _ := identify.NewMinter(nil).Mint(client, uint32(os.Getuid()), time.Hour)
+		token, _ := identify.NewMinter([32]byte{1}, nil).Mint(client, uint32(os.Getuid()), time.Hour)
 		return token
 	}
 	if _, err := operator.Revoke(t.Context(), tokenOf("deleted"), 0, ""); !strings.Contains(fmt.Sprint(err), "cannot tell whose it is") {

@@ -54,7 +54,7 @@ func BenchmarkIdentifyByToken(b *testing.B) {
 }
 
 func BenchmarkIdentifyByMintedToken(b *testing.B) {
-	m := NewMinter(nil)
+	m := randomMinter(nil)
 	token, _ := m.Mint("client-5000", 15000, 1<<40)
 	benchmark(b, newDirectory(b, thousands(10000), Options{Minter: m}), request(b, append(usual, bearer(token))...), local(15000))
 }

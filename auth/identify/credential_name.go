@@ -33,9 +33,6 @@ func shortHash(data []byte, length int) string {
 	return hex.EncodeToString(sum[:length])
 }
 
-// IsCredentialName reports whether a name refers to a client credential, and not to a client or person.
-func IsCredentialName(name string) bool { return revocable.Name(name).IsCredential() }
-
 // CleanName converts a name to the form that revocations use. The name may have been copied from
 // the audit log, or from openssl's output for a certificate.
 func CleanName(name string) string {

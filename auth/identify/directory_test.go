@@ -156,7 +156,7 @@ func TestUsersOfTheSystemAreLookedUp(t *testing.T) {
 
 func TestReviewAfterAReload(t *testing.T) {
 	c := newClock()
-	minter := NewMinter(c.now)
+	minter := randomMinter(c.now)
 	o := Options{Minter: minter, Now: c.now}
 	before := newDirectory(t, team(time.Time{}), o)
 	token, _ := minter.Mint("alice", 1001, time.Hour)

@@ -113,7 +113,7 @@ func withGroups() *Users {
 
 func TestGroupsAddUpWithAnyCredential(t *testing.T) {
 	s := newIssuerServer(t, newClock())
-	d := newDirectory(t, teams(s), Options{OIDC: s.newIssuers(t), Now: s.clock.now, Users: withGroups(), Minter: NewMinter(s.clock.now)})
+	d := newDirectory(t, teams(s), Options{OIDC: s.newIssuers(t), Now: s.clock.now, Users: withGroups(), Minter: randomMinter(s.clock.now)})
 	minted, _ := d.minter.Mint("data/ann", 2001, time.Hour)
 	onlyData := s.token(t, func(claims map[string]any) { claims["sub"], claims["groups"] = "ann", []string{"data"} })
 	for name, c := range map[string]struct {

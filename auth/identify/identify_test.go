@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // leaf is a certificate of the name, valid for an hour around the clock's time.
@@ -30,7 +32,7 @@ func verified(chain ...*x509.Certificate) *tls.ConnectionState {
 
 func TestExactlyOneClientResultsFromAllCredentials(t *testing.T) {
 	c := newClock()
-	minter := NewMinter(c.now)
+	minter := randomMinter(c.now)
 	d := newDirectory(t, team(c.now().Add(time.Hour)), Options{Minter: minter, Now: c.now})
 	ca := leaf("CA", c.now())
 	ca.RawSubjectPublicKeyInfo = []byte("CA's key")
@@ -129,7 +131,7 @@ func TestExactlyOneClientResultsFromAllCredentials(t *testing.T) {
 				t.Errorf("client %q by %q (%q), want %q by %q (%q)", i.Client, i.Method(), i.ID(), c.client, c.method, c.id)
 			}
 			for _, name := range i.CredentialNames() {
-				if err := CheckCredentialName(name); err != nil || !IsCredentialName(name) || CleanName(name) != name {
+				if err := CheckCredentialName(name); err != nil || !revocable.Name(name).IsCredential() || CleanName(name) != name {
 					t.Errorf("the evidence cannot be named as %s: %v", name, err)
 				}
 			}
@@ -146,7 +148,7 @@ func TestExactlyOneClientResultsFromAllCredentials(t *testing.T) {
 // foreign is a token of another process.
 func foreign(t *testing.T) string {
 	t.Helper()
-	token, _ := NewMinter(nil).Mint("alice", 1001, time.Hour)
+	token, _ := randomMinter(nil).Mint("alice", 1001, time.Hour)
 	return token
 }
 
@@ -205,7 +207,7 @@ func TestSubprotocolPrefixInAnyCaseIsAToken(t *testing.T) {
 func TestCredentialsExpire(t *testing.T) {
 	c := newClock()
 	begin := c.now()
-	minter := NewMinter(c.now)
+	minter := randomMinter(c.now)
 	d := newDirectory(t, team(begin.Add(40*time.Minute)), Options{Minter: minter, Now: c.now})
 	minted, mintedUntil := minter.Mint("alice", 1001, 20*time.Minute)
 	withCert := func(r *http.Request, chain ...*x509.Certificate) *http.Request {
@@ -265,7 +267,7 @@ func TestCredentialsExpire(t *testing.T) {
 
 func TestReasonForAnUnknownUIDIsOnlyLogged(t *testing.T) {
 	const why = "SO_PEERCRED: no such thing"
-	minter := NewMinter(nil)
+	minter := randomMinter(nil)
 	d := newDirectory(t, team(time.Time{}), Options{Minter: minter})
 	minted, _ := minter.Mint("alice", 1001, time.Minute)
 	for name, c := range map[string]struct {
@@ -315,7 +317,7 @@ func TestMessagesSayWhatToDo(t *testing.T) {
 func TestNothingSecretIsPrinted(t *testing.T) {
 	c := newClock()
 	key := [32]byte([]byte("canary-key-canary-key-canary-key"))
-	minter := NewMinterWithKey(key, c.now)
+	minter := NewMinter(key, c.now)
 	o := Options{Minter: minter, Now: c.now, LookupUser: users}
 	d := newDirectory(t, team(time.Time{}), o)
 	token, _ := minter.Mint("alice", 1001, time.Hour)

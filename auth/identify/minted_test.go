@@ -1,6 +1,7 @@
 package identify
 
 import (
+	"crypto/rand"
 	"testing"
 	"time"
 )
@@ -8,7 +9,7 @@ import (
 // TestExpiryOfAMintedTokenEndsNoStream: its expiry is for what is new.
 func TestExpiryOfAMintedTokenEndsNoStream(t *testing.T) {
 	c := newClock()
-	minter := NewMinter(c.now)
+	minter := randomMinter(c.now)
 	o := Options{Minter: minter, Now: c.now}
 	d := newDirectory(t, team(c.now().Add(time.Hour)), o)
 	token, until := minter.Mint("alice", 1001, 10*time.Minute)
@@ -55,4 +56,11 @@ func TestAMintedTokenIsNamedByItsUnixUser(t *testing.T) {
 			t.Errorf("named by %s: %t, want %t", method, got, want)
 		}
 	}
+}
+
+// randomMinter returns a Minter whose key no other has.
+func randomMinter(now func() time.Time) *Minter {
+	var key [32]byte
+	_, _ = rand.Read(key[:])
+	return NewMinter(key, now)
 }

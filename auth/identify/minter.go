@@ -37,16 +37,9 @@ type Minter struct {
 	now func() time.Time
 }
 
-// NewMinter returns a Minter with a random key. If now is nil, it uses time.Now.
-func NewMinter(now func() time.Time) *Minter {
-	var key [32]byte
-	_, _ = rand.Read(key[:]) // It never fails: crypto/rand says so.
-	return NewMinterWithKey(key, now)
-}
-
-// NewMinterWithKey is [NewMinter] with a given key, which must be random and secret. It accepts the
-// tokens of an earlier Minter with that key.
-func NewMinterWithKey(key [32]byte, now func() time.Time) *Minter {
+// NewMinter returns a Minter that accepts the tokens of every Minter with the same key, which must be random
+// and secret. If now is nil, it uses time.Now.
+func NewMinter(key [32]byte, now func() time.Time) *Minter {
 	if now == nil {
 		now = time.Now
 	}

@@ -161,7 +161,7 @@ func TestPeopleOfTheSystem(t *testing.T) {
 			{Name: "sre", People: &People{Prefix: "corp:"}, Match: []Match{{UnixGroup: "sre"}}},
 			{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}, {UID: new(uint32(2004))}}},
 		}
-		d := newDirectory(t, people, Options{Users: u, Minter: NewMinter(nil)})
+		d := newDirectory(t, people, Options{Users: u, Minter: randomMinter(nil)})
 		want := func(uid uint32, name, why string) (i Identity) {
 			t.Helper()
 			i, err := d.Identify(t.Context(), request(t), local(uid), everything())
@@ -192,7 +192,7 @@ func TestPeopleOfTheSystem(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var notified atomic.Bool
-		go u.Run(ctx, d.UnixUsers, func() { notified.Store(true) })
+		go u.Follow(ctx, func() *Directory { return d }, func() { notified.Store(true) })
 		refresh := func() {
 			<-time.After(30 * time.Second)
 			if synctest.Wait(); !notified.Swap(false) {
@@ -342,9 +342,9 @@ func TestAMintedTokenOutlastsAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := NewUsers()
 		fakeMembers(u, func(context.Context, uint32) (member, error) { return inGroups("ann", "dev"), nil })
-		d := newDirectory(t, []Client{{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}}}}, Options{Users: u, Minter: NewMinter(nil)})
+		d := newDirectory(t, []Client{{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}}}}, Options{Users: u, Minter: randomMinter(nil)})
 		ctx, cancel := context.WithCancel(t.Context())
-		go u.Run(ctx, d.UnixUsers, func() {})
+		go u.Follow(ctx, func() *Directory { return d }, func() {})
 		token, _ := d.minter.Mint("dev/ann", 2001, 10*time.Minute)
 		for range 2 {
 			if _, err := d.Identify(t.Context(), request(t, bearer(token)), local(2001), accept(Bearer)); err != nil {

@@ -123,9 +123,6 @@ func (d *Directory) CheckPresentable(name string) error {
 	return nil
 }
 
-// UIDOf returns the user ID in a name such as uid:1001.
-func UIDOf(name string) (uid uint32, ok bool) { return revocable.Name(name).UID() }
-
 // NamesOfUser returns every client and person that a user's processes can authenticate as, as far
 // as that is known without another lookup.
 func (d *Directory) NamesOfUser(uid uint32) []string {

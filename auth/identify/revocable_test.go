@@ -16,7 +16,7 @@ func TestNamesOfTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	minted, _ := NewMinter(nil).Mint("alice", 1001, time.Minute)
+	minted, _ := randomMinter(nil).Mint("alice", 1001, time.Minute)
 	unconfigured, sum := NewToken()
 	foreign := s.token(t, func(c map[string]any) { c["iss"] = "https://other.example" })
 	for text, want := range map[string]string{

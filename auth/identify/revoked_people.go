@@ -90,20 +90,6 @@ type RevokedPeople struct {
 	onlyAccounts   map[string]bool // see [RevokedPeople.SparesNumber]
 }
 
-// RevokedPeople indexes revoked names.
-//
-// A revocation of CLIENT/PERSON applies to everybody whom any client would name PERSON, unless their
-// token comes from a different issuer than CLIENT's. If PERSON has a former prefix, it applies to that
-// name in CLIENT's own issuers and kinds of credentials. If CLIENT has been removed or has no people, the
-// origin of the name is unknown, so the revocation applies to everybody whose credential has that name.
-// The same holds for the revocation of a whole client that has been removed, because a client usually has
-// its user's name. The letter case of an ID token's e-mail address or login name does not matter.
-func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
-	r := d.indexNames(revoked)
-	r.indexUIDs()
-	return r
-}
-
 func (d *Directory) indexNames(revoked iter.Seq[string]) *RevokedPeople {
 	r := &RevokedPeople{
 		d: d, claims: slices.Clone(usualClaims),

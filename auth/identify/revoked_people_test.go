@@ -3,6 +3,8 @@ package identify
 import (
 	"slices"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 func TestWhomARevokedNameConcerns(t *testing.T) {
@@ -45,12 +47,12 @@ func TestWhomARevokedNameConcerns(t *testing.T) {
 		"a namesake of a configured client": {"robert", named("robert"), false},
 		"evidence":                          {"oidc:https://x/7f3a", token(corp), false},
 	} {
-		r := d.RevokedPeople(slices.Values([]string{c.revoked}))
+		r := d.Revoked(map[string]revocable.Record{c.revoked: ""})
 		if got := slices.Contains(r.Of(&Identity{credentials: [maxCredentials]credential{c.who}}), c.revoked); got != c.want {
 			t.Errorf("%s: %s concerns %s: %t", name, c.revoked, c.who.method(), got)
 		}
 	}
-	r := d.RevokedPeople(slices.Values([]string{"engineering/7f3a", "dev/corp:ben"}))
+	r := d.Revoked(map[string]revocable.Record{"engineering/7f3a": "", "dev/corp:ben": ""})
 	for name, want := range map[string]bool{"data/7f3a": true, "dev/corp:ben": true, "data/8b11": false, "robert": false} {
 		if got := len(r.OfName(name)) > 0; got != want {
 			t.Errorf("%s is revoked: %t, want %t", name, got, want)
@@ -78,7 +80,7 @@ func TestAFormerPrefixConcernsOnlyTheSourcesOfItsClient(t *testing.T) {
 		"local/sso:ann":   {"local/unix:ann"},
 		"deleted/sso:ann": everybody,
 	} {
-		r := d.RevokedPeople(slices.Values([]string{revoked}))
+		r := d.Revoked(map[string]revocable.Record{revoked: ""})
 		got := slices.DeleteFunc(slices.Clone(everybody), func(name string) bool { return len(r.OfName(name)) == 0 })
 		if !slices.Equal(got, want) {
 			t.Errorf("%s refuses %q, want %q", revoked, got, want)

@@ -7,9 +7,17 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
-// Revoked is like [Directory.RevokedPeople], but a revocation also applies to the credentials in its record. The
-// keys of records are the revoked names. A recorded person is also refused under their current name in their client.
-// That is not recorded, so that undoing an edit lets a namesake back in.
+// Revoked indexes revocations. The keys of records are the revoked names.
+//
+// A revocation of CLIENT/PERSON applies to everybody whom any client would name PERSON, unless their
+// token comes from a different issuer than CLIENT's. If PERSON has a former prefix, it applies to that
+// name in CLIENT's own issuers and kinds of credentials. If CLIENT has been removed or has no people, the
+// origin of the name is unknown, so the revocation applies to everybody whose credential has that name.
+// The same holds for the revocation of a whole client that has been removed, because a client usually has
+// its user's name. The letter case of an ID token's e-mail address or login name does not matter.
+//
+// A revocation also applies to the credentials in its record, which may be empty. A recorded person is also refused
+// under their current name in their client. That is not recorded, so that undoing an edit lets a namesake back in.
 func (d *Directory) Revoked(records map[string]revocable.Record) *RevokedPeople {
 	r := d.indexNames(maps.Keys(records))
 	r.byEntry = make(map[revocable.Entry][]string)

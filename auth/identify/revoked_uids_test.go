@@ -6,7 +6,7 @@ import (
 )
 
 func TestWhoseATokenOfAnotherHostIs(t *testing.T) {
-	own, other := NewMinter(nil), NewMinter(nil)
+	own, other := randomMinter(nil), randomMinter(nil)
 	d := newDirectory(t, []Client{
 		{Name: "robert", Match: []Match{{UnixUser: "bob"}}},
 		{Name: "job", Match: []Match{{UID: new(uint32(4000))}}},

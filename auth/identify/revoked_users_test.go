@@ -2,11 +2,12 @@ package identify
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 func TestASlowLookupOfARevokedUserIsAwaitedOnceAndTakesEffectLater(t *testing.T) {
@@ -24,7 +25,7 @@ func TestASlowLookupOfARevokedUserIsAwaitedOnceAndTakesEffectLater(t *testing.T)
 			{Name: "own", Match: []Match{{UID: new(uint32(2001))}}},
 		}
 		resolve := func(clients []Client) *RevokedPeople {
-			r := newDirectory(t, clients, Options{Users: users}).RevokedPeople(slices.Values([]string{"dev/corp:ann"}))
+			r := newDirectory(t, clients, Options{Users: users}).Revoked(map[string]revocable.Record{"dev/corp:ann": ""})
 			r.ResolveUsers(time.Second, func() { changes.Add(1) })
 			return r
 		}

@@ -19,7 +19,7 @@ import (
 // up, and no client is gone through for it.
 func TestIdentifyCostsTheSameForAnyNumberOfClients(t *testing.T) {
 	c := newClock()
-	m := NewMinter(c.now)
+	m := randomMinter(c.now)
 	minted, _ := m.Mint("client-5", 10005, 1<<40)
 	certified := request(t, usual...)
 	certified.TLS = verified(leaf("client-5", c.now()), leaf("CA", c.now()))
@@ -82,7 +82,7 @@ func TestTenThousandPeopleOfTheSystem(t *testing.T) {
 		})
 		d := newDirectory(t, []Client{{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}}}}, Options{Users: u})
 		ctx, cancel := context.WithCancel(t.Context())
-		go u.Run(ctx, d.UnixUsers, func() {})
+		go u.Follow(ctx, func() *Directory { return d }, func() {})
 		call := func(uid uint32, within time.Duration) {
 			t.Helper()
 			start := time.Now()

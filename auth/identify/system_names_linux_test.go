@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // fakeSwitch is glibc's getent and GNU id of a system that has the sources in the file order. It logs its runs.
@@ -210,7 +212,7 @@ func TestARevocationCoversTheNamesakeOfAUser(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			revoked := d.RevokedPeople(slices.Values([]string{"ops/daemon"}))
+			revoked := d.Revoked(map[string]revocable.Record{"ops/daemon": ""})
 			revoked.ResolveUsers(time.Second, func() {})
 			synctest.Sleep(time.Second)
 			i, err := d.Identify(t.Context(), request(t), local(directoryDaemon), everything())

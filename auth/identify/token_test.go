@@ -24,7 +24,7 @@ func TestNewTokensAreDifferentAndMatchTheirHash(t *testing.T) {
 
 func TestMintedTokensAreValidForTheirTTL(t *testing.T) {
 	c := newClock()
-	m := NewMinter(c.now)
+	m := randomMinter(c.now)
 	token, expires := m.Mint("alice", 1001, 10*time.Minute)
 	if want := c.now().Add(10 * time.Minute); !expires.Equal(want) {
 		t.Errorf("expires at %v, want %v", expires, want)
@@ -42,7 +42,7 @@ func TestMintedTokensAreValidForTheirTTL(t *testing.T) {
 }
 
 func TestChangedMintedTokenIsNotValid(t *testing.T) {
-	m := NewMinter(nil)
+	m := randomMinter(nil)
 	token, _ := m.Mint("alice", 1001, time.Hour)
 	const others = "AQgwx_-0."
 	for n := range len(token) {
@@ -69,7 +69,7 @@ func TestChangedMintedTokenIsNotValid(t *testing.T) {
 }
 
 func FuzzMintedToken(f *testing.F) {
-	m := NewMinterWithKey([32]byte{1}, nil)
+	m := NewMinter([32]byte{1}, nil)
 	// The workers of a fuzz run must have the same one.
 	signed := mintedPrefix + base64.RawURLEncoding.EncodeToString(append(make([]byte, mintedHeaderSize), "alice"...))
 	mac := m.mac(signed)

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // fakeSSSD is getent and id of a system that finds names in any letter case. Carl (2001) and Dora
@@ -116,7 +118,7 @@ func TestNamesMatchInEverySpellingThatTheSystemFinds(t *testing.T) {
 			}
 		}
 		carl, _ := d.Identify(t.Context(), request(t), local(2001), everything())
-		if len(d.RevokedPeople(slices.Values([]string{"eng/carl@corp"})).Of(&carl)) == 0 {
+		if len(d.Revoked(map[string]revocable.Record{"eng/carl@corp": ""}).Of(&carl)) == 0 {
 			t.Error("a revocation in the system's spelling misses Carl's own client")
 		}
 	})

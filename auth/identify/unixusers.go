@@ -101,18 +101,6 @@ func (u *Users) version() uint64 {
 // callers, until ctx ends. It calls refreshed whenever [Directory.Renewed] may have changes. A request that forces
 // a lookup also calls refreshed, which must therefore be safe for concurrent use.
 func (u *Users) Follow(ctx context.Context, current func() *Directory, refreshed func()) {
-	u.follow(ctx, func() unixNames {
-		d := current()
-		return unixNames{d.UnixUsers(), slices.Collect(maps.Keys(d.unixGroups))}
-	}, refreshed)
-}
-
-// Run is [Users.Follow] for the users that names returns, and for every group that a Directory has had.
-func (u *Users) Run(ctx context.Context, names func() []string, refreshed func()) {
-	u.follow(ctx, func() unixNames { return unixNames{names(), u.groups.all()} }, refreshed)
-}
-
-func (u *Users) follow(ctx context.Context, configured func() unixNames, refreshed func()) {
 	u.mu.Lock()
 	u.refreshed = refreshed
 	u.mu.Unlock()
@@ -124,7 +112,8 @@ func (u *Users) follow(ctx context.Context, configured func() unixNames, refresh
 			return
 		case <-tick.C:
 		}
-		names := configured()
+		d := current()
+		names := unixNames{d.UnixUsers(), slices.Collect(maps.Keys(d.unixGroups))}
 		u.users.forget(names.users)
 		u.groups.forget(names.groups)
 		u.userNamesakes.forget(names.users)

@@ -76,10 +76,9 @@ func TestUsersAreFollowed(t *testing.T) {
 		first := d
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		names := d.UnixUsers()
 		var mu sync.Mutex
 		var changes []string // guarded by mu, as d is
-		go users.Run(ctx, func() []string { return names }, func() {
+		go users.Follow(ctx, func() *Directory { return first }, func() {
 			mu.Lock()
 			defer mu.Unlock()
 			var more []string
@@ -147,7 +146,8 @@ func TestUsersOfTheNextConfigurationAreNotForgotten(t *testing.T) {
 		users.users.find = func(context.Context, string) (account, error) { return account{id: 20001}, nil }
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go users.Run(ctx, func() []string { return []string{"before"} }, func() {})
+		before := &Directory{users: []userMatch{{name: "before"}}}
+		go users.Follow(ctx, func() *Directory { return before }, func() {})
 		time.Sleep(userInterval - time.Second)
 		next, err := NewDirectory([]Client{{Name: "alice", Match: []Match{{UnixUser: "ldap-alice"}}}}, Options{Users: users})
 		if err != nil {

@@ -66,7 +66,7 @@ var rules = []rule{
 	},
 	{
 		"minted tokens identify clients", "daemon.TestAMintedTokenLastsTenMinutesAndSurvivesARestart",
-		"daemon/clients_access.go", with("cs.minter", "identify.NewMinterWithKey([32]byte{}, cs.now)"),
+		"daemon/clients_access.go", with("cs.minter", "identify.NewMinter([32]byte{}, cs.now)"),
 	},
 	{
 		"a listener accepts only its own methods", "daemon.TestAListenerAcceptsOnlyItsMethods",

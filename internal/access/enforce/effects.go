@@ -68,7 +68,7 @@ func (e *Enforcer) HasCalled(name string) bool {
 	case !person || c.People == nil:
 		return c.Seen.Requests() > 0
 	}
-	same := a.Directory.RevokedPeople(slices.Values([]string{name}))
+	same := a.Directory.Revoked(map[string]revocable.Record{name: ""})
 	return slices.ContainsFunc(callers(a), func(caller string) bool { return len(same.OfName(caller)) > 0 })
 }
 

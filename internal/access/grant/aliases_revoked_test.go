@@ -1,12 +1,12 @@
 package grant
 
 import (
-	"maps"
 	"testing"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/proxy/accesscontrol"
 )
 
@@ -30,7 +30,7 @@ func TestAnApproverIsRevokedWheneverTheirListedNameIsRefused(t *testing.T) {
 		"ops":                 false,
 	} {
 		access := &accesscontrol.Access{Directory: d, Revoked: accesscontrol.Revocations{Until: map[string]time.Time{revoked: {}}}}
-		access.Revoked.People = d.RevokedPeople(maps.Keys(access.Revoked.Until))
+		access.Revoked.People = d.Revoked(map[string]revocable.Record{revoked: ""})
 		if refused := access.RevocationOf("dev/corp:robert", time.Now()) != ""; refused != want {
 			t.Errorf("with %s revoked, the person is refused: %v, want %v", revoked, refused, want)
 		}

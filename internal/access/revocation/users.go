@@ -77,8 +77,14 @@ func (s *Service) withoutCovered(all []string) (names []string) {
 
 // covers reports whether any of the revoked names applies to a client or person.
 func (s *Service) covers(revoked []string, name string) bool {
-	return slices.Contains(revoked, name) ||
-		len(s.o.Access.Load().Directory.RevokedPeople(slices.Values(revoked)).OfName(name)) > 0
+	if slices.Contains(revoked, name) {
+		return true
+	}
+	byName := make(map[string]revocable.Record, len(revoked))
+	for _, one := range revoked {
+		byName[one] = ""
+	}
+	return len(s.o.Access.Load().Directory.Revoked(byName).OfName(name)) > 0
 }
 
 // candidatesFor returns every client and CLIENT/PERSON that a user name can refer to. With asTyped, it also

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -47,16 +46,16 @@ type Metrics struct {
 	upstreamRequests *prometheus.CounterVec
 	upstreamDuration *prometheus.HistogramVec
 	mismatched       *prometheus.CounterVec
-	upstreamState    *prometheus.GaugeVec
-	breakerState     *prometheus.GaugeVec
+	upstreamState    *prometheus.Desc
+	breakerState     *prometheus.Desc
 	breakerChanges   *prometheus.CounterVec
-	upstreamFailing  *prometheus.GaugeVec
-	upstreamPrivate  *prometheus.GaugeVec
-	failoverLost     *prometheus.GaugeVec
-	latestServed     *prometheus.GaugeVec
+	upstreamFailing  *prometheus.Desc
+	upstreamPrivate  *prometheus.Desc
+	failoverLost     *prometheus.Desc
+	latestServed     *prometheus.Desc
 	clientMoves      *prometheus.CounterVec
-	upstreamClients  *prometheus.GaugeVec
-	upstreamInfo     *prometheus.GaugeVec
+	upstreamClients  *prometheus.Desc
+	upstreamInfo     *prometheus.Desc
 	upstreams        upstreamSet
 
 	retries           *prometheus.CounterVec
@@ -71,7 +70,7 @@ type Metrics struct {
 	unsharedFailures  *prometheus.CounterVec
 	isolatedErrors    *prometheus.CounterVec
 	credentialRefresh *prometheus.CounterVec
-	credentialExpiry  *prometheus.GaugeVec
+	credentialExpiry  *prometheus.Desc
 	serve             serveMetrics
 	failovers         atomic.Uint64 // see [Metrics.Totals]
 
@@ -117,24 +116,24 @@ func NewMetrics(b Build) *Metrics {
 		mismatched: counter("mismatched_answers_total",
 			"API server responses that were discarded because they belonged to other requests.",
 			"cluster", "upstream"),
-		upstreamState: gauge("upstream_state",
+		upstreamState: newDesc("upstream_state",
 			"1 for the state an API server is in, 0 for the others.", "cluster", "upstream", "state"),
-		upstreamInfo: gauge("upstream_info", "1, with an API server's version and the version whose API it serves.",
+		upstreamInfo: newDesc("upstream_info", "1, with an API server's version and the version whose API it serves.",
 			"cluster", "upstream", "version", "api_version"),
-		breakerState: gauge("breaker_state",
+		breakerState: newDesc("breaker_state",
 			"1 for the state an API server's circuit breaker is in, 0 for the others.", "cluster", "upstream", "state"),
 		breakerChanges: counter("breaker_transitions_total",
 			"Changes of an API server's circuit breaker, by the new state.", "cluster", "upstream", "state"),
-		upstreamPrivate: gauge("upstream_private",
+		upstreamPrivate: newDesc("upstream_private",
 			"1 for an address that the cluster lists, but that only its load balancer can reach, else 0.", "cluster", "upstream"),
-		failoverLost: gauge("failover_lost",
+		failoverLost: newDesc("failover_lost",
 			"1 while a server has failed and at most one is usable, else 0. Absent until that is known, and while nothing is served.", "cluster"),
-		latestServed: gauge("latest_requests_served",
+		latestServed: newDesc("latest_requests_served",
 			"1 while the latest requests show that the cluster is served, whatever its health checks say, else 0.", "cluster"),
-		upstreamFailing: gauge("upstream_failing",
+		upstreamFailing: newDesc("upstream_failing",
 			"1 for 10 to 160 minutes after an API server has repeatedly failed requests that another one served.",
 			"cluster", "upstream"),
-		upstreamClients: gauge("upstream_clients",
+		upstreamClients: newDesc("upstream_clients",
 			"Clients that the sticky policy keeps at an API server. Each counts for five minutes after its last request.",
 			"cluster", "upstream"),
 		clientMoves: counter("client_moves_total",
@@ -166,13 +165,14 @@ func NewMetrics(b Build) *Metrics {
 			"Requests that failed because of one client's own credential.", "cluster", "client"),
 		credentialRefresh: counter("credential_refresh_total",
 			"Attempts to get a new credential, by result.", "credential", "result"),
-		credentialExpiry: gauge("credential_expiry_timestamp_seconds",
+		credentialExpiry: newDesc("credential_expiry_timestamp_seconds",
 			"When the current credential expires, in Unix time; absent if it does not, or if that is unknown.",
 			"credential"),
 	}
 	streams := gauge("streams", "Open watches, log follows and upgraded connections, by kind.", "kind")
 	info := gauge("build_info", "1, with the version of this binary in the labels.", "version", "revision", "goversion")
 	m.serve = newServeMetrics()
+	m.Gauges(func() GaugeState { return GaugeState{} })
 	m.registry.MustRegister(m.serve.counters()...)
 	m.registry.MustRegister(
 		m.requests, m.outcomes, m.limited, m.requestDuration, streams, stateGauges{m},
@@ -222,22 +222,17 @@ func (m *Metrics) CredentialRefresh(credential, result string) {
 	results.get(result).Inc()
 }
 
-// CredentialExpiry sets when a credential expires. The zero time, for a
-// credential without a known expiry, removes the series.
-func (m *Metrics) CredentialExpiry(credential string, t time.Time) {
-	if t.IsZero() {
-		m.credentialExpiry.DeleteLabelValues(label(credential))
-		return
-	}
-	m.credentialExpiry.WithLabelValues(label(credential)).Set(unixSeconds(t))
-}
-
 func counter(name, help string, labels ...string) *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "kuberelay", Name: name, Help: help}, labels)
 }
 
 func gauge(name, help string, labels ...string) *prometheus.GaugeVec {
 	return prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "kuberelay", Name: name, Help: help}, labels)
+}
+
+// newDesc describes a gauge whose values are read at each scrape.
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc("kuberelay_"+name, help, labels, nil)
 }
 
 func histogram(name, help string, labels ...string) *prometheus.HistogramVec {

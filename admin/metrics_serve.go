@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
@@ -41,20 +39,16 @@ var auditStages = []string{AuditRequestReceived, AuditResponseStarted, AuditResp
 
 // serveMetrics are the metrics that only kuberelay serve uses.
 type serveMetrics struct {
-	// These two have no labels. They are vectors so that they are absent until
-	// they are set: a process without a configuration file has no failed
-	// reload.
-	reloadOK *prometheus.GaugeVec
-	reloadAt *prometheus.GaugeVec
-
-	revoked        prometheus.Gauge
+	reloadOK       *prometheus.Desc
+	reloadAt       *prometheus.Desc
+	revoked        *prometheus.Desc
 	cutVec         *prometheus.CounterVec
 	auditVec       *prometheus.CounterVec
 	auditErrors    prometheus.Counter
 	forwardedCut   prometheus.Counter
 	panicVec       *prometheus.CounterVec
 	noticeVec      *prometheus.CounterVec
-	noticesWaiting prometheus.Gauge
+	noticesWaiting *prometheus.Desc
 
 	cut   map[string]prometheus.Counter // by reason, all of them; immutable
 	audit map[string]prometheus.Counter // by stage, all of them; immutable
@@ -62,16 +56,14 @@ type serveMetrics struct {
 
 func newServeMetrics() serveMetrics {
 	s := serveMetrics{
-		reloadOK: gauge("config_last_reload_successful",
+		reloadOK: newDesc("config_last_reload_successful",
 			"1 if the latest version of the configuration file is in effect, 0 if it was refused."),
-		reloadAt: gauge("config_last_reload_success_timestamp_seconds",
+		reloadAt: newDesc("config_last_reload_success_timestamp_seconds",
 			"When the current configuration was loaded, in Unix time."),
 		cutVec: counter("streams_cut_total",
 			"Requests and streams that kuberelay ended before they were complete, by reason.", "reason"),
 		auditVec: counter("audit_events_total", "Audit events written, by stage.", "stage"),
-		revoked: prometheus.NewGauge(prometheus.GaugeOpts{
-			Namespace: "kuberelay", Name: "revoked_clients", Help: "Configured clients that are currently revoked.",
-		}),
+		revoked:  newDesc("revoked_clients", "Configured clients that are currently revoked."),
 		auditErrors: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "kuberelay", Name: "audit_errors_total", Help: "Audit events that could not be written.",
 		}),
@@ -83,9 +75,7 @@ func newServeMetrics() serveMetrics {
 	s.noticeVec = counter("webhook_notices_total",
 		"Webhook notifications that were delivered (sent) or dropped (lost).", "result")
 	bindAll(s.noticeVec, []string{"sent", "lost"})
-	s.noticesWaiting = prometheus.NewGauge(prometheus.GaugeOpts{
-		Namespace: "kuberelay", Name: "webhook_notices_waiting", Help: "Webhook notifications waiting for delivery.",
-	})
+	s.noticesWaiting = newDesc("webhook_notices_waiting", "Webhook notifications waiting for delivery.")
 	s.panicVec = counter("panics_total", "Recovered panics, by location.", "where")
 	for _, p := range guarded.Places() {
 		s.panicVec.WithLabelValues(p.Name())
@@ -106,21 +96,6 @@ func bindAll(vec *prometheus.CounterVec, values []string) map[string]prometheus.
 func (s *serveMetrics) counters() []prometheus.Collector {
 	return []prometheus.Collector{s.cutVec, s.auditVec, s.auditErrors, s.forwardedCut, s.noticeVec, s.panicVec}
 }
-
-// Reload sets the result and time of the latest attempt to load the
-// configuration file, including the first. Its two metrics are absent until it
-// is called.
-func (m *Metrics) Reload(ok bool, at time.Time) {
-	if !ok {
-		m.serve.reloadOK.WithLabelValues().Set(0)
-		return
-	}
-	m.serve.reloadOK.WithLabelValues().Set(1)
-	m.serve.reloadAt.WithLabelValues().Set(unixSeconds(at))
-}
-
-// Revoked sets the number of revoked clients.
-func (m *Metrics) Revoked(clients int) { m.serve.revoked.Set(float64(clients)) }
 
 // StreamCut counts a request or stream that kuberelay ended; a reason that is
 // not one of the constants counts as "other".
@@ -144,9 +119,6 @@ func (m *Metrics) NoticeSent() { m.serve.noticeVec.WithLabelValues("sent").Inc()
 
 // NoticeLost counts a webhook notification that was dropped.
 func (m *Metrics) NoticeLost() { m.serve.noticeVec.WithLabelValues("lost").Inc() }
-
-// NoticesWaiting sets the number of notices that the webhook has not accepted yet.
-func (m *Metrics) NoticesWaiting(n int) { m.serve.noticesWaiting.Set(float64(n)) }
 
 func count(counters map[string]prometheus.Counter, value string) {
 	c, ok := counters[value]

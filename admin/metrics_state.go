@@ -23,51 +23,41 @@ type GaugeState struct {
 	NoticesWaiting int
 }
 
-// Gauges exports what read returns at each scrape. read must not block. From then on, the setters of the
-// same gauges, such as [UpstreamMetrics.State] and [Metrics.CredentialExpiry], have no effect on them.
+// Gauges exports what read returns at each scrape. read must not block.
 func (m *Metrics) Gauges(read func() GaugeState) { m.readState.Store(&read) }
 
-// stateGauges collects the gauges that depend on a [GaugeState]. Without [Metrics.Gauges], it collects
-// what the setters have stored.
+// stateGauges collects the gauges that depend on a [GaugeState].
 type stateGauges struct{ *Metrics }
-
-func (g stateGauges) stored() []prometheus.Collector {
-	return []prometheus.Collector{
-		g.upstreamState, g.breakerState, g.upstreamInfo, g.upstreamFailing, g.upstreamClients,
-		g.upstreamPrivate, g.failoverLost, g.latestServed,
-		g.inFlight, g.sharedWatches, g.sharedClients, g.credentialExpiry,
-		g.serve.reloadOK, g.serve.reloadAt, g.serve.revoked, g.serve.noticesWaiting,
-	}
-}
 
 // Describe implements [prometheus.Collector].
 func (g stateGauges) Describe(to chan<- *prometheus.Desc) {
-	for _, c := range g.stored() {
-		c.Describe(to)
+	for _, desc := range []*prometheus.Desc{
+		g.upstreamState, g.breakerState, g.upstreamInfo, g.upstreamFailing, g.upstreamClients,
+		g.upstreamPrivate, g.failoverLost, g.latestServed, g.credentialExpiry,
+		g.serve.reloadOK, g.serve.reloadAt, g.serve.revoked, g.serve.noticesWaiting,
+	} {
+		to <- desc
 	}
+	g.inFlight.Describe(to)
+	g.sharedWatches.Describe(to)
+	g.sharedClients.Describe(to)
 }
 
 // Collect implements [prometheus.Collector].
 func (g stateGauges) Collect(to chan<- prometheus.Metric) {
-	read := g.readState.Load()
-	if read == nil {
-		for _, c := range g.stored() {
-			c.Collect(to)
-		}
-		return
-	}
+	read := *g.readState.Load()
 	metricsGuard.Do(func() {
-		s := (*read)()
+		s := read()
 		g.collectUpstreams(to, s.Clusters)
 		g.collectFailover(to, s.Clusters)
 		g.collectLatestRequests(to, s.Clusters)
 		g.collectLoad(to, s.Clusters)
 		g.collectExpiries(to, s.CredentialExpiries)
-		to <- constGauge(g.serve.revoked.Desc(), float64(s.Revoked))
-		to <- constGauge(g.serve.noticesWaiting.Desc(), float64(s.NoticesWaiting))
+		to <- constGauge(g.serve.revoked, float64(s.Revoked))
+		to <- constGauge(g.serve.noticesWaiting, float64(s.NoticesWaiting))
 		if c := s.Config; c != nil {
-			to <- boolGauge(descOf(g.serve.reloadOK), c.LastReload == nil || c.LastReload.OK)
-			to <- constGauge(descOf(g.serve.reloadAt), unixSeconds(c.LoadedAt))
+			to <- boolGauge(g.serve.reloadOK, c.LastReload == nil || c.LastReload.OK)
+			to <- constGauge(g.serve.reloadAt, unixSeconds(c.LoadedAt))
 		}
 	})
 }
@@ -80,24 +70,18 @@ func (g stateGauges) collectUpstreams(to chan<- prometheus.Metric, clusters []Cl
 			byLabels[upstreamKey{label(c.Name), label(u.ID)}] = u
 		}
 	}
-	health := descOf(g.upstreamState)
-	breaker := descOf(g.breakerState)
-	failing := descOf(g.upstreamFailing)
-	private := descOf(g.upstreamPrivate)
-	clients := descOf(g.upstreamClients)
-	version := descOf(g.upstreamInfo)
 	for key, u := range byLabels {
 		for _, state := range upstreamStates {
-			to <- boolGauge(health, state == u.State, key.cluster, key.upstream, state)
+			to <- boolGauge(g.upstreamState, state == u.State, key.cluster, key.upstream, state)
 		}
 		for _, state := range breakerStates {
-			to <- boolGauge(breaker, state == u.Breaker, key.cluster, key.upstream, state)
+			to <- boolGauge(g.breakerState, state == u.Breaker, key.cluster, key.upstream, state)
 		}
-		to <- boolGauge(failing, u.Failing != nil, key.cluster, key.upstream)
-		to <- boolGauge(private, cause.Cause(u.Cause) == cause.Private, key.cluster, key.upstream)
-		to <- constGauge(clients, float64(u.Clients), key.cluster, key.upstream)
+		to <- boolGauge(g.upstreamFailing, u.Failing != nil, key.cluster, key.upstream)
+		to <- boolGauge(g.upstreamPrivate, cause.Cause(u.Cause) == cause.Private, key.cluster, key.upstream)
+		to <- constGauge(g.upstreamClients, float64(u.Clients), key.cluster, key.upstream)
 		if u.Version != "" {
-			to <- constGauge(version, 1, key.cluster, key.upstream, label(u.Version), label(u.APIVersion))
+			to <- constGauge(g.upstreamInfo, 1, key.cluster, key.upstream, label(u.Version), label(u.APIVersion))
 		}
 	}
 }
@@ -109,9 +93,8 @@ func (g stateGauges) collectFailover(to chan<- prometheus.Metric, clusters []Clu
 			byLabel[label(c.Name)] = *c.FailoverLost
 		}
 	}
-	desc := descOf(g.failoverLost)
 	for name, lost := range byLabel {
-		to <- boolGauge(desc, lost, name)
+		to <- boolGauge(g.failoverLost, lost, name)
 	}
 }
 
@@ -120,9 +103,8 @@ func (g stateGauges) collectLatestRequests(to chan<- prometheus.Metric, clusters
 	for _, c := range clusters {
 		byLabel[label(c.Name)] = c.LatestRequests == "served"
 	}
-	desc := descOf(g.latestServed)
 	for name, served := range byLabel {
-		to <- boolGauge(desc, served, name)
+		to <- boolGauge(g.latestServed, served, name)
 	}
 }
 
@@ -133,9 +115,8 @@ func (g stateGauges) collectExpiries(to chan<- prometheus.Metric, byName map[str
 			byLabel[label(name)] = at
 		}
 	}
-	desc := descOf(g.credentialExpiry)
 	for name, at := range byLabel {
-		to <- constGauge(desc, unixSeconds(at), name)
+		to <- constGauge(g.credentialExpiry, unixSeconds(at), name)
 	}
 }
 
@@ -174,12 +155,6 @@ func isZero(g prometheus.Gauge) bool {
 	var m dto.Metric
 	_ = g.Write(&m) // cannot fail for a gauge
 	return m.GetGauge().GetValue() == 0
-}
-
-func descOf(vec *prometheus.GaugeVec) *prometheus.Desc {
-	only := make(chan *prometheus.Desc, 1)
-	vec.Describe(only)
-	return <-only
 }
 
 func constGauge(desc *prometheus.Desc, value float64, labels ...string) prometheus.Metric {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -33,28 +34,10 @@ func scrapeGauges(t *testing.T, m *Metrics) map[string]float64 {
 	return all
 }
 
-func TestAStateGivesTheSameGaugesAsTheSetters(t *testing.T) {
+func TestTheGaugesAreReadFromTheState(t *testing.T) {
 	at := time.UnixMilli(1800000000250)
-	set := NewMetrics(Build{})
-	set.SetUpstreams("prod", []string{"a", "b"})
-	a := set.Upstream("prod", "a")
-	a.State("READY")
-	a.Breaker("open")
-	a.Failing(true)
-	a.Clients(4)
-	a.Version("v1.39.0", "1.38")
-	b := set.Upstream("prod", "b")
-	b.State("DOWN")
-	b.Failing(false)
-	set.CredentialExpiry("plugin", at)
-	set.Reload(true, at)
-	set.Reload(false, at.Add(time.Hour))
-	set.Revoked(2)
-	set.NoticesWaiting(3)
-
 	read := NewMetrics(Build{})
 	read.SetUpstreams("prod", []string{"a", "removed"})
-	read.CredentialExpiry("plugin", at.Add(-time.Hour))
 	read.Gauges(func() GaugeState {
 		return GaugeState{
 			Clusters: []ClusterStatus{{Name: "prod", Upstreams: []UpstreamStatus{
@@ -67,11 +50,23 @@ func TestAStateGivesTheSameGaugesAsTheSetters(t *testing.T) {
 			NoticesWaiting:     3,
 		}
 	})
-	want := scrapeGauges(t, set)
-	want["upstream_private prod a"], want["upstream_private prod b"] = 0, 0 // they have no setter
-	want["latest_requests_served prod"] = 0
-	if diff := cmp.Diff(want, scrapeGauges(t, read)); diff != "" {
-		t.Errorf("(-set +read):\n%s", diff)
+	got := scrapeGauges(t, read)
+	maps.DeleteFunc(got, func(series string, value float64) bool { return value == 0 || strings.HasPrefix(series, "build_info") })
+	want := map[string]float64{
+		"upstream_state prod READY a": 1, "breaker_state prod open a": 1,
+		"upstream_state prod DOWN b": 1, "breaker_state prod closed b": 1,
+		"upstream_failing prod a": 1, "upstream_clients prod a": 4, "upstream_info 1.38 prod a v1.39.0": 1,
+		"credential_expiry_timestamp_seconds plugin":   1800000000.25,
+		"config_last_reload_success_timestamp_seconds": 1800000000.25,
+		"revoked_clients": 2, "webhook_notices_waiting": 3,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("gauges that are not 0 (-want +got):\n%s", diff)
+	}
+	for series := range scrapeGauges(t, read) {
+		if strings.HasSuffix(series, " removed") || strings.HasSuffix(series, " static") {
+			t.Errorf("%s exists", series)
+		}
 	}
 }
 

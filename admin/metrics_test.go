@@ -16,6 +16,8 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
+func setState(m *Metrics, s GaugeState) { m.Gauges(func() GaugeState { return s }) }
+
 // filled returns metrics in which every metric has a series.
 func filled() *Metrics {
 	m := NewMetrics(Build{Version: "v1.2.3", Revision: "abc"})
@@ -23,12 +25,14 @@ func filled() *Metrics {
 	m.Request(RequestLabels{Listener: "default", Cluster: "prod", Verb: "get", Resource: "pods", Code: 200}).Observe(3 * time.Millisecond)
 	m.Upstream("prod", "a").Request(OutcomeSuccess)
 	m.Upstream("prod", "a").FirstByte(2 * time.Millisecond)
-	m.Upstream("prod", "a").State("READY")
 	m.Retry("prod", RetryConnect)
 	m.CredentialRefresh("me", "success")
-	m.CredentialExpiry("me", time.Unix(1800000000, 0))
 	m.Denied(DeniedPath)
-	m.Reload(true, time.Unix(1700000000, 0))
+	setState(m, GaugeState{
+		Clusters:           []ClusterStatus{{Name: "prod", Upstreams: []UpstreamStatus{{ID: "a", State: "READY", Breaker: "closed"}}}},
+		CredentialExpiries: map[string]time.Time{"me": time.Unix(1800000000, 0)},
+		Config:             &ConfigStatus{LoadedAt: time.Unix(1700000000, 0)},
+	})
 	m.Stalled(func() map[string]bool { return map[string]bool{"gossip": true, "reload": false} })
 	m.Files(func() []FileStatus { return []FileStatus{{What: "state file", Path: "/s", Error: "gone", Restored: 1}} })
 	m.Issuers(func() []IssuerStatus { return []IssuerStatus{{URL: "https://login.example.org", Keys: 1}} })
@@ -200,11 +204,8 @@ func TestClientsCannotCreateSeries(t *testing.T) {
 
 func TestUpstreamStateIsOneHot(t *testing.T) {
 	m := NewMetrics(Build{})
-	m.SetUpstreams("prod", []string{"a"})
-	u := m.Upstream("prod", "a")
-	u.State("READY")
-	u.State("DOWN")
-	u.Breaker("open")
+	upstreams := []UpstreamStatus{{ID: "a", State: "DOWN", Breaker: "open"}}
+	setState(m, GaugeState{Clusters: []ClusterStatus{{Name: "prod", Upstreams: upstreams}}})
 	err := testutil.GatherAndCompare(m.Registry(), strings.NewReader(`
 # HELP kuberelay_breaker_state 1 for the state an API server's circuit breaker is in, 0 for the others.
 # TYPE kuberelay_breaker_state gauge
@@ -224,11 +225,11 @@ kuberelay_upstream_state{cluster="prod",state="SUSPECT",upstream="a"} 0
 	}
 }
 
-func TestOnlyChangesOfABreakerAreCounted(t *testing.T) {
+func TestChangesOfABreakerAreCountedByTheNewState(t *testing.T) {
 	m := NewMetrics(Build{})
 	m.SetUpstreams("prod", []string{"a"})
-	for _, state := range []string{"closed", "open", "open", "half-open", "open"} {
-		m.Upstream("prod", "a").Breaker(state)
+	for _, state := range []string{"open", "half-open", "open", "nonsense"} {
+		m.Upstream("prod", "a").BreakerChanged(state)
 	}
 	for state, want := range map[string]float64{"closed": 0, "open": 2, "half-open": 1} {
 		if got := testutil.ToFloat64(m.breakerChanges.WithLabelValues("prod", "a", state)); got != want {
@@ -249,11 +250,11 @@ func TestSeriesOfARemovedUpstreamStayDeleted(t *testing.T) {
 	// Late reports, from a request that was in flight.
 	gone.Request("nonsense")
 	gone.FirstByte(time.Second)
-	gone.State("DOWN")
+	gone.BreakerChanged("open")
 	m.Upstream("prod", "a").Request(OutcomeSuccess)
-	m.Upstream("prod", "a").State("DOWN")
+	m.Upstream("prod", "a").BreakerChanged("open")
 
-	for _, vec := range []prometheus.Collector{m.upstreamRequests, m.upstreamDuration, m.upstreamState, m.breakerState} {
+	for _, vec := range []prometheus.Collector{m.upstreamRequests, m.upstreamDuration, m.breakerChanges} {
 		ch := make(chan prometheus.Metric, 200)
 		vec.Collect(ch)
 		close(ch)
@@ -302,23 +303,10 @@ func TestZeroSeriesExistBeforeTheFirstEvent(t *testing.T) {
 		"streams cut":            {m.serve.cutVec, len(cutReasons)},
 		"audit events":           {m.serve.auditVec, len(auditStages)},
 		"audit errors":           {m.serve.auditErrors, 1},
-		"revoked clients":        {m.serve.revoked, 1},
 	} {
 		if got := testutil.CollectAndCount(c.vec); got != c.want {
 			t.Errorf("%s: %d series, want %d", name, got, c.want)
 		}
-	}
-}
-
-func TestCredentialExpiryIsAbsentWhenUnknown(t *testing.T) {
-	m := NewMetrics(Build{})
-	m.CredentialExpiry("me", time.Unix(1800000000, 500e6))
-	if got := testutil.ToFloat64(m.credentialExpiry.WithLabelValues("me")); got != 1800000000.5 {
-		t.Errorf("expiry is %v", got)
-	}
-	m.CredentialExpiry("me", time.Time{})
-	if got := testutil.CollectAndCount(m.credentialExpiry); got != 0 {
-		t.Errorf("%d expiry series, want none", got)
 	}
 }
 

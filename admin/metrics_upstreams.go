@@ -49,12 +49,7 @@ type UpstreamMetrics struct {
 	duration prometheus.Observer
 	mismatch prometheus.Counter
 	latency  latency
-	state    *oneHot
-	breaker  *oneHot
-	info     info
-	failing  prometheus.Gauge
 	moves    prometheus.Counter
-	clients  prometheus.Gauge
 	attempts atomic.Uint64 // the sum of requests
 
 	breakerChanges map[string]prometheus.Counter // by the new state; immutable
@@ -98,7 +93,6 @@ func (m *Metrics) SetUpstreams(cluster string, ids []string) {
 		if key.cluster == cluster && !keep[key.upstream] {
 			delete(live, key)
 			m.deleteUpstream(key)
-			old[key].info.end()
 		}
 	}
 	m.upstreams.live.Store(&live)
@@ -149,13 +143,6 @@ func (u *UpstreamMetrics) Requests() uint64 {
 	return u.attempts.Load()
 }
 
-// Clients sets the number of the upstream's clients.
-func (u *UpstreamMetrics) Clients(n int) {
-	if u != nil {
-		u.clients.Set(float64(n))
-	}
-}
-
 // FirstByte records an attempt's time to first byte.
 func (u *UpstreamMetrics) FirstByte(took time.Duration) {
 	if u != nil {
@@ -171,39 +158,10 @@ func (u *UpstreamMetrics) Mismatched() {
 	}
 }
 
-// State sets the upstream's state: READY, SUSPECT, DEGRADED, DOWN or
-// MISCONFIGURED. With any other word no state is 1.
-func (u *UpstreamMetrics) State(state string) {
-	if u != nil {
-		u.state.set(state)
-	}
-}
-
-// Breaker sets the state of the upstream's circuit breaker: closed, half-open or
-// open. With any other word no state is 1. A change of the state is counted.
-func (u *UpstreamMetrics) Breaker(state string) {
-	if u != nil && u.breaker.set(state) {
-		u.BreakerChanged(state)
-	}
-}
-
-// BreakerChanged counts a change of the upstream's circuit breaker, by its new state. It replaces
-// [UpstreamMetrics.Breaker] in a program that calls [Metrics.Gauges].
+// BreakerChanged counts a change of the upstream's circuit breaker, by its new state.
 func (u *UpstreamMetrics) BreakerChanged(state string) {
 	if u != nil && u.breakerChanges[state] != nil {
 		u.breakerChanges[state].Inc()
-	}
-}
-
-// Failing sets whether the upstream's status has [UpstreamStatus.Failing].
-func (u *UpstreamMetrics) Failing(failing bool) {
-	if u == nil {
-		return
-	}
-	if failing {
-		u.failing.Set(1)
-	} else {
-		u.failing.Set(0)
 	}
 }
 
@@ -214,14 +172,6 @@ func (u *UpstreamMetrics) ClientMoved() {
 	}
 }
 
-// Version sets the upstream's version, and the version whose API it serves. Without a
-// version, the upstream has no such series.
-func (u *UpstreamMetrics) Version(version, apiVersion string) {
-	if u != nil {
-		u.info.set(version, apiVersion)
-	}
-}
-
 func (m *Metrics) bindUpstream(key upstreamKey) *UpstreamMetrics {
 	cluster := label(key.cluster)
 	upstream := label(key.upstream)
@@ -229,12 +179,7 @@ func (m *Metrics) bindUpstream(key upstreamKey) *UpstreamMetrics {
 		requests: make(map[string]prometheus.Counter, len(outcomes)),
 		duration: m.upstreamDuration.WithLabelValues(cluster, upstream),
 		mismatch: m.mismatched.WithLabelValues(cluster, upstream),
-		state:    newOneHot(m.upstreamState, cluster, upstream, upstreamStates),
-		breaker:  newOneHot(m.breakerState, cluster, upstream, breakerStates),
-		info:     info{vec: m.upstreamInfo, labels: [4]string{cluster, upstream}},
-		failing:  m.upstreamFailing.WithLabelValues(cluster, upstream),
 		moves:    m.clientMoves.WithLabelValues(cluster, upstream),
-		clients:  m.upstreamClients.WithLabelValues(cluster, upstream),
 
 		breakerChanges: make(map[string]prometheus.Counter, len(breakerStates)),
 	}
@@ -244,7 +189,6 @@ func (m *Metrics) bindUpstream(key upstreamKey) *UpstreamMetrics {
 	for _, outcome := range outcomes {
 		u.requests[outcome] = m.upstreamRequests.WithLabelValues(cluster, upstream, outcome)
 	}
-	u.breaker.set("closed")
 	return u
 }
 
@@ -253,68 +197,6 @@ func (m *Metrics) deleteUpstream(key upstreamKey) {
 	m.upstreamRequests.DeletePartialMatch(match)
 	m.upstreamDuration.DeletePartialMatch(match)
 	m.mismatched.DeletePartialMatch(match)
-	m.upstreamState.DeletePartialMatch(match)
-	m.breakerState.DeletePartialMatch(match)
 	m.breakerChanges.DeletePartialMatch(match)
-	m.upstreamFailing.DeletePartialMatch(match)
 	m.clientMoves.DeletePartialMatch(match)
-	m.upstreamClients.DeletePartialMatch(match)
-}
-
-// info is an upstream's one series of kuberelay_upstream_info.
-type info struct {
-	mu     sync.Mutex
-	vec    *prometheus.GaugeVec // guarded by mu; nil: the upstream was removed
-	labels [4]string            // guarded by mu
-}
-
-func (i *info) set(version, apiVersion string) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	next := [4]string{i.labels[0], i.labels[1], version, apiVersion}
-	if i.vec == nil || next == i.labels {
-		return
-	}
-	i.vec.DeleteLabelValues(i.labels[:]...)
-	i.labels = next
-	if version != "" {
-		i.vec.WithLabelValues(next[:]...).Set(1)
-	}
-}
-
-func (i *info) end() {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.vec.DeleteLabelValues(i.labels[:]...)
-	i.vec = nil
-}
-
-// oneHot is one gauge for each value of an enumeration, of which one is 1.
-type oneHot struct {
-	mu     sync.Mutex
-	gauges map[string]prometheus.Gauge // immutable
-	state  string                      // guarded by mu
-}
-
-func newOneHot(vec *prometheus.GaugeVec, cluster, upstream string, states []string) *oneHot {
-	o := &oneHot{gauges: make(map[string]prometheus.Gauge, len(states))}
-	for _, state := range states {
-		o.gauges[state] = vec.WithLabelValues(cluster, upstream, state)
-	}
-	return o
-}
-
-func (o *oneHot) set(state string) (changed bool) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for name, g := range o.gauges {
-		value := 0.0
-		if name == state {
-			value = 1
-		}
-		g.Set(value)
-	}
-	changed = state != o.state
-	o.state = state
-	return changed
 }

@@ -7,7 +7,7 @@ func TestNoticesAreCounted(t *testing.T) {
 	m.NoticeSent()
 	m.NoticeSent()
 	m.NoticeLost()
-	m.NoticesWaiting(3)
+	setState(m, GaugeState{NoticesWaiting: 3})
 	families, err := m.Registry().Gather()
 	if err != nil {
 		t.Fatal(err)

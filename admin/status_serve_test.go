@@ -74,17 +74,17 @@ func TestStatusListsAThousandClients(t *testing.T) {
 
 func TestReloadMetricsAreAbsentWithoutAReload(t *testing.T) {
 	m := NewMetrics(Build{})
+	loaded := time.Unix(1700000000, 5e8)
 	names := []string{"kuberelay_config_last_reload_successful", "kuberelay_config_last_reload_success_timestamp_seconds"}
 	for _, step := range []struct {
-		does func()
-		want string
+		config *ConfigStatus
+		want   string
 	}{
-		{func() {}, ""},
-		{func() { m.Reload(false, time.Unix(1, 0)) }, "kuberelay_config_last_reload_successful 0\n"},
-		{func() { m.Reload(true, time.Unix(1700000000, 5e8)) }, "kuberelay_config_last_reload_success_timestamp_seconds 1.7000000005e+09\nkuberelay_config_last_reload_successful 1\n"},
-		{func() { m.Reload(false, time.Unix(1800000000, 0)) }, "kuberelay_config_last_reload_success_timestamp_seconds 1.7000000005e+09\nkuberelay_config_last_reload_successful 0\n"},
+		{nil, ""},
+		{&ConfigStatus{LoadedAt: loaded}, "kuberelay_config_last_reload_success_timestamp_seconds 1.7000000005e+09\nkuberelay_config_last_reload_successful 1\n"},
+		{&ConfigStatus{LoadedAt: loaded, LastReload: &ReloadStatus{At: loaded.Add(time.Hour)}}, "kuberelay_config_last_reload_success_timestamp_seconds 1.7000000005e+09\nkuberelay_config_last_reload_successful 0\n"},
 	} {
-		step.does()
+		setState(m, GaugeState{Config: step.config})
 		families, err := m.Registry().Gather()
 		if err != nil {
 			t.Fatal(err)
@@ -105,7 +105,7 @@ func TestReloadMetricsAreAbsentWithoutAReload(t *testing.T) {
 
 func TestEventsOfServeAreCounted(t *testing.T) {
 	m := NewMetrics(Build{})
-	m.Revoked(2)
+	setState(m, GaugeState{Revoked: 2})
 	m.StreamCut(CutRevoked)
 	m.StreamCut("whim")
 	m.AuditEvent(AuditResponseComplete)

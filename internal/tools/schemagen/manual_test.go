@@ -33,6 +33,9 @@ func TestTheManualIsInSync(t *testing.T) {
 func TestMetricsAreListedAsTheyAreServed(t *testing.T) {
 	metrics := admin.NewMetrics(admin.Build{})
 	metrics.SetUpstreams("prod", []string{"10.0.0.1:6443"})
+	metrics.Gauges(func() admin.GaugeState {
+		return admin.GaugeState{Clusters: []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{{ID: "10.0.0.1:6443"}}}}}
+	})
 	families, err := metrics.Registry().Gather()
 	if err != nil {
 		t.Fatal(err)

@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"context"
-	"net/http"
 	"time"
 )
 
@@ -12,10 +10,9 @@ type Change struct {
 	Changed []string  `json:"changed"` // one line each
 }
 
-// ReloadWithLastChange is like [Client.Reload], but also returns the latest reload that changed
-// something, which may be this one. Processes of earlier releases do not report it.
-func (c *Client) ReloadWithLastChange(ctx context.Context, force bool) (changed []string, last Change, err error) {
-	var result reloadResponse
-	err = c.do(ctx, http.MethodPost, "/control/v1/reload", reloadRequest{Force: force}, &result)
-	return result.Changed, result.Last, err
+// Reloaded is the result of a reload.
+type Reloaded struct {
+	Changed []string `json:"changed"` // one line each
+	// Last is the latest reload that changed something, which may be this one.
+	Last Change `json:"last,omitzero"`
 }

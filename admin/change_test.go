@@ -10,7 +10,7 @@ func TestAReloadReportsTheLastChange(t *testing.T) {
 	want := Change{At: noon, Changed: []string{"policy p changed"}}
 	client := NewClient(newControlled(t, func(o *ControlOptions) { o.Operations.LastChange = func() Change { return want } }).socket)
 	defer client.Close()
-	if _, last, err := client.ReloadWithLastChange(t.Context(), false); err != nil || !cmp.Equal(last, want) {
-		t.Errorf("%+v, %v, want %+v", last, err, want)
+	if done, err := client.Reload(t.Context(), false); err != nil || !cmp.Equal(done.Last, want) {
+		t.Errorf("%+v, %v, want %+v", done.Last, err, want)
 	}
 }

@@ -88,14 +88,14 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 // Reload makes the process read its configuration file again, waits until it is
 // in effect, and returns what changed. Errors in the file are the Problems of
 // the [*RefusedError]. See [Operations] for force.
-func (c *Client) Reload(ctx context.Context, force bool) (changed []string, err error) {
-	changed, _, err = c.ReloadWithLastChange(ctx, force)
-	return changed, err
+func (c *Client) Reload(ctx context.Context, force bool) (result Reloaded, err error) {
+	err = c.do(ctx, http.MethodPost, "/control/v1/reload", reloadRequest{Force: force}, &result)
+	return result, err
 }
 
 // Compare returns whose permissions would change with the content of a configuration file.
 func (c *Client) Compare(ctx context.Context, file []byte) (changes []string, err error) {
-	var result reloadResponse
+	var result Reloaded
 	err = c.do(ctx, http.MethodPost, "/control/v1/compare", compareRequest{string(file)}, &result)
 	return result.Changed, err
 }

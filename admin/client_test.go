@@ -37,9 +37,9 @@ func TestClientAndControlAgree(t *testing.T) {
 	if err != nil || status.Version != "v1.2.3" {
 		t.Errorf("Status: %+v, %v", status, err)
 	}
-	changed, err := client.Reload(ctx, false)
-	if err != nil || cmp.Diff([]string{"client bob added"}, changed) != "" {
-		t.Errorf("Reload: %q, %v", changed, err)
+	reloaded, err := client.Reload(ctx, false)
+	if err != nil || cmp.Diff([]string{"client bob added"}, reloaded.Changed) != "" {
+		t.Errorf("Reload: %+v, %v", reloaded, err)
 	}
 	revoked, err := client.Revoke(ctx, "alice", 24*time.Hour, "lost")
 	if want := (Revoked{Client: "alice", Cut: 3, FollowsPeople: true, Until: noon.Add(24 * time.Hour)}); err != nil || revoked != want {
@@ -56,8 +56,8 @@ func TestClientAndControlAgree(t *testing.T) {
 		t.Errorf("Undrain: %+v, %v", effect, err)
 	}
 	for name, want := range map[string]bool{"alice": true, "bob": false} {
-		if lifted, err := client.Unrevoke(ctx, name); err != nil || lifted != want {
-			t.Errorf("Unrevoke %s: %t, %v, want %t", name, lifted, err, want)
+		if lifted, err := client.Lift(ctx, name); err != nil || lifted.Unchanged == want {
+			t.Errorf("Lift %s: %+v, %v, want a change: %t", name, lifted, err, want)
 		}
 	}
 	if n := len(c.done); n != 7 {
@@ -73,10 +73,10 @@ func TestReloadReportsEveryProblem(t *testing.T) {
 	})
 	client := NewClient(c.socket)
 	defer client.Close()
-	changed, err := client.Reload(t.Context(), false)
+	done, err := client.Reload(t.Context(), false)
 	refused, ok := errors.AsType[*RefusedError](err)
-	if !ok || refused.Code != 422 || changed != nil || cmp.Diff([]string{"k.yaml:3: a", "k.yaml:4: b", "k.yaml:5: c"}, refused.Problems) != "" {
-		t.Errorf("Reload: %q, %#v, want three problems", changed, err)
+	if !ok || refused.Code != 422 || done.Changed != nil || cmp.Diff([]string{"k.yaml:3: a", "k.yaml:4: b", "k.yaml:5: c"}, refused.Problems) != "" {
+		t.Errorf("Reload: %q, %#v, want three problems", done.Changed, err)
 	}
 	if err == nil || err.Error() != "k.yaml:3: a\nk.yaml:4: b\nk.yaml:5: c" {
 		t.Errorf("error %q, want a line for each problem", err)
@@ -112,7 +112,7 @@ func TestAnAddressServesTheStatus(t *testing.T) {
 	if status, err := client.Status(t.Context()); err != nil || status.Version != "v1.2.3" {
 		t.Errorf("Status: %+v, %v", status, err)
 	}
-	if _, err := client.Unrevoke(t.Context(), "alice"); err == nil {
+	if _, err := client.Lift(t.Context(), "alice"); err == nil {
 		t.Error("an admin address lifted a revocation")
 	}
 }

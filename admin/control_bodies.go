@@ -13,10 +13,6 @@ type (
 	reloadRequest struct {
 		Force bool `json:"force,omitempty"` // see Operations.Reload
 	}
-	reloadResponse struct {
-		Changed []string `json:"changed"`
-		Last    Change   `json:"last,omitzero"`
-	}
 	compareRequest struct {
 		File string `json:"file"` // a configuration file's content
 	}
@@ -50,4 +46,4 @@ func (r drainRequest) fields() []zap.Field {
 
 func (r levelRequest) fields() []zap.Field { return []zap.Field{zap.String("level", r.Level)} }
 
-func (a reloadResponse) outcome() []zap.Field { return []zap.Field{zap.Strings("changed", a.Changed)} }
+func (a Reloaded) outcome() []zap.Field { return []zap.Field{zap.Strings("changed", a.Changed)} }

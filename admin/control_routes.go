@@ -37,8 +37,8 @@ func (c *Control) mount(mux *http.ServeMux) {
 	mux.Handle("/control/v1/compare", operation(c, http.MethodPost, ops.Compare != nil, c.compare))
 	mux.Handle("/control/v1/drain", operation(c, http.MethodPost, ops.Drain != nil, c.drain(true)))
 	mux.Handle("/control/v1/undrain", operation(c, http.MethodPost, ops.Drain != nil, c.drain(false)))
-	mux.Handle("/control/v1/revoke", operation(c, http.MethodPost, ops.Revoke != nil || ops.Order != nil, c.revoke))
-	mux.Handle("/control/v1/unrevoke", operation(c, http.MethodPost, ops.Unrevoke != nil || ops.Order != nil, c.unrevoke))
+	mux.Handle("/control/v1/revoke", operation(c, http.MethodPost, ops.Order != nil, c.revoke))
+	mux.Handle("/control/v1/unrevoke", operation(c, http.MethodPost, ops.Order != nil, c.unrevoke))
 	mux.Handle("/control/v1/check-names", operation(c, http.MethodPost, ops.CheckOrder != nil, c.checkNames))
 	mux.Handle("/control/v1/approve", operation(c, http.MethodPost, ops.Approve != nil, c.approve))
 	mux.Handle("/control/v1/deny", operation(c, http.MethodPost, ops.Deny != nil, c.deny))
@@ -184,7 +184,7 @@ func (c *Control) reload(ctx context.Context, r reloadRequest) (any, error) {
 	if err != nil {
 		return nil, &InvalidError{err}
 	}
-	result := reloadResponse{Changed: append([]string{}, changed...)}
+	result := Reloaded{Changed: append([]string{}, changed...)}
 	if last := c.options.Operations.LastChange; last != nil {
 		result.Last = last()
 	}
@@ -196,7 +196,7 @@ func (c *Control) compare(_ context.Context, r compareRequest) (any, error) {
 	if err != nil {
 		return nil, &InvalidError{err}
 	}
-	return reloadResponse{Changed: append([]string{}, changes...)}, nil
+	return Reloaded{Changed: append([]string{}, changes...)}, nil
 }
 
 func (c *Control) drain(on bool) func(context.Context, drainRequest) (any, error) {

@@ -51,11 +51,14 @@ func newControlled(t *testing.T, change func(*ControlOptions)) *controlled {
 				c.done <- fmt.Sprintf("drain %s %s %v", cluster, upstream, on)
 				return DrainEffect{Unchanged: !on, StillUsed: on}, nil
 			},
-			Revoke: func(client string, until time.Time, reason string) (int, error) {
-				c.done <- fmt.Sprintf("revoke %s until %v because %q", client, until.Format(time.RFC3339), reason)
-				return 3, nil
+			Order: func(_ context.Context, o RevokeOrder) (Revoked, error) {
+				if o.Lift {
+					c.done <- "unrevoke " + o.Client
+					return Revoked{Client: o.Client, Unchanged: o.Client != "alice"}, nil
+				}
+				c.done <- fmt.Sprintf("revoke %s until %v because %q", o.Client, o.Until.Format(time.RFC3339), o.Reason)
+				return Revoked{Client: o.Client, Until: o.Until, Cut: 3}, nil
 			},
-			Unrevoke: func(client string) (bool, error) { c.done <- "unrevoke " + client; return client == "alice", nil },
 			Approve: func(_ context.Context, request string, by Operator) (GrantStatus, error) {
 				c.done <- fmt.Sprintf("approve %s by %d", request, by.UID)
 				return GrantStatus{Request: request, Client: "ann", Cluster: "prod", Policy: "all", Until: noon, ApprovedBy: []string{"bob"}}, nil
@@ -167,7 +170,7 @@ func TestOperations(t *testing.T) {
 }
 
 func TestOperationsRefuse(t *testing.T) {
-	c := newControlled(t, func(o *ControlOptions) { o.Operations.Unrevoke = nil })
+	c := newControlled(t, func(o *ControlOptions) { o.Operations.DrainHost = nil })
 	for _, tc := range []struct {
 		name, method, path, body string
 		header                   []string
@@ -179,7 +182,7 @@ func TestOperationsRefuse(t *testing.T) {
 		{"POST to a page", "POST", "/api/v1/status", "", nil, 405, "Method", "only GET and HEAD"},
 		{"POST to a profile", "POST", "/debug/pprof/symbol", "", nil, 405, "Method", "only GET and HEAD"},
 		{"an operation that is none", "GET", "/control/v1/stop", "", nil, 404, "Path", "no such page"},
-		{"one that this process cannot do", "POST", "/control/v1/unrevoke", `{"client":"a"}`, nil, 501, "Operation", "kuberelay serve"},
+		{"one that this process cannot do", "POST", "/control/v1/undrain-host", `{}`, nil, 501, "Operation", "kuberelay serve"},
 		{"another site", "POST", "/control/v1/reload", "", []string{"Origin", "http://evil.example.org"}, 403, "CrossSite", "other sites"},
 		{"an unknown field", "POST", "/control/v1/revoke", `{"client":"a","force":true}`, nil, 400, "Body", `unknown field "force"`},
 		{"a wrong type", "POST", "/control/v1/revoke", `{"client":7}`, nil, 400, "Body", "the body is invalid"},
@@ -339,12 +342,12 @@ func FuzzOperation(f *testing.F) {
 	var revoked string
 	o := ControlOptions{
 		Status: func() Status { return Status{} }, Ready: func() error { return nil }, Registry: NewMetrics(Build{}).Registry(),
-		Operations: Operations{Revoke: func(client string, until time.Time, reason string) (int, error) {
-			revoked = client
-			if client == "" || len(reason) > message.MaxReason || !until.IsZero() && !until.After(noon) {
-				return 0, fmt.Errorf("called with %q, %v, %q", client, until, reason)
+		Operations: Operations{Order: func(_ context.Context, o RevokeOrder) (Revoked, error) {
+			revoked = o.Client
+			if o.Client == "" || len(o.Reason) > message.MaxReason || !o.Until.IsZero() && !o.Until.After(noon) {
+				return Revoked{}, fmt.Errorf("called with %+v", o)
 			}
-			return 0, nil
+			return Revoked{}, nil
 		}},
 	}
 	control, err := NewControl(o)

@@ -23,8 +23,7 @@ func TestAnOperationThatHangsIsAnswered(t *testing.T) {
 					Operations: Operations{
 						Reload:   func(context.Context, bool) ([]string, error) { <-free; return nil, nil },
 						Drain:    func(string, string, bool) (DrainEffect, error) { <-free; return DrainEffect{}, nil },
-						Revoke:   func(string, time.Time, string) (int, error) { <-free; return 0, nil },
-						Unrevoke: func(string) (bool, error) { <-free; return false, nil },
+						Order:    func(context.Context, RevokeOrder) (Revoked, error) { <-free; return Revoked{}, nil },
 						LogLevel: func(string) error { <-free; return nil },
 					},
 				})
@@ -54,7 +53,7 @@ func TestAnOperationThatHangsIsAnswered(t *testing.T) {
 func TestAnOperationThatPanicsIsAnswered(t *testing.T) {
 	defer guarded.Listen(func(guarded.Panic) {})()
 	c := newControlled(t, func(o *ControlOptions) {
-		o.Operations.Unrevoke = func(string) (bool, error) { panic("planted") }
+		o.Operations.Order = func(context.Context, RevokeOrder) (Revoked, error) { panic("planted") }
 	})
 	if code, body := c.ask(t, "POST", "/control/v1/unrevoke", `{"client":"a"}`); code != 500 || !strings.Contains(body, "see its log") {
 		t.Errorf("%d %s", code, body)

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"time"
 )
 
 // Operations are what operators can do through the control socket. A nil function means that this
@@ -33,17 +32,8 @@ type Operations struct {
 	// an error if that was already done.
 	Drain func(cluster, upstream string, on bool) (DrainEffect, error)
 
-	// Revoke refuses a client from now on and ends what it has in flight. The
-	// revocation lasts until the given time or, if that is zero, until it is
-	// lifted. The operator's reason, for logs and audit events, may be empty.
-	// The result is the number of requests and streams that were ended.
-	Revoke func(client string, until time.Time, reason string) (cut int, err error)
-
-	// Unrevoke lifts a revocation. It is not an error if there was none.
-	Unrevoke func(client string) (lifted bool, err error)
-
-	// Order replaces Revoke and Unrevoke if it is not nil. Unlike them, it receives the operator's
-	// identity, and can report the effect on other hosts.
+	// Order revokes a client, and ends what it has in flight, or lifts a revocation. It is not an error if there
+	// was none to lift.
 	Order func(context.Context, RevokeOrder) (Revoked, error)
 
 	// CheckOrder returns the error with which Order would refuse an order's name. It changes nothing.

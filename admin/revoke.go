@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -172,27 +171,14 @@ func (c *Control) checkNames(ctx context.Context, r checkNamesRequest) (any, err
 }
 
 // applyRevocation revokes a client or lifts its revocation.
-func (c *Control) applyRevocation(ctx context.Context, o RevokeOrder) (done Revoked, err error) {
-	ops := c.options.Operations
-	done = Revoked{Client: o.Client, Until: o.Until}
-	switch {
-	case o.Client == "":
-		return done, invalid("client is required")
-	case ops.Order != nil:
-		call := callOf(ctx)
-		o.Users = call.users
-		o.Record = call.record
-		return ops.Order(ctx, o)
-	case o.Lift:
-		lifted, err := ops.Unrevoke(o.Client)
-		return Revoked{Client: o.Client, Unchanged: !lifted}, err
+func (c *Control) applyRevocation(ctx context.Context, o RevokeOrder) (Revoked, error) {
+	if o.Client == "" {
+		return Revoked{}, invalid("client is required")
 	}
-	called := slices.ContainsFunc(c.options.Status().Clients, func(s ClientStatus) bool {
-		return s.Name == o.Client && s.Requests > 0
-	})
-	done.Unseen = !called && revocable.Name(o.Client).IsPerson()
-	done.Cut, err = ops.Revoke(o.Client, o.Until, o.Reason)
-	return done, err
+	call := callOf(ctx)
+	o.Users = call.users
+	o.Record = call.record
+	return c.options.Operations.Order(ctx, o)
 }
 
 // loginHeader carries the login UID that the client reports. It is a header because an older process
@@ -233,10 +219,4 @@ func (c *Client) CheckNames(ctx context.Context, names []string, lift bool) erro
 func (c *Client) Lift(ctx context.Context, client string) (result Lifted, err error) {
 	err = c.do(ctx, http.MethodPost, "/control/v1/unrevoke", unrevokeRequest{Client: client}, &result)
 	return result, err
-}
-
-// Unrevoke is [Client.Lift], and reports only whether there was a revocation.
-func (c *Client) Unrevoke(ctx context.Context, client string) (lifted bool, err error) {
-	result, err := c.Lift(ctx, client)
-	return err == nil && !result.Unchanged, err
 }

@@ -48,11 +48,14 @@ func newOperated(t *testing.T, status admin.Status, err error, edits ...func(*ad
 			DrainHost: func(_ context.Context, on bool) (admin.HostDrain, error) {
 				return admin.HostDrain{Unchanged: !on, Unsaved: on}, err
 			},
-			Revoke: func(client string, until time.Time, reason string) (int, error) {
-				o.done <- fmt.Sprintf("revoke %s %v %q", client, time.Until(until).Round(time.Hour), reason)
-				return len(client) - 1, err
+			Order: func(_ context.Context, r admin.RevokeOrder) (admin.Revoked, error) {
+				if r.Lift {
+					o.done <- "unrevoke " + r.Client
+					return admin.Revoked{Client: r.Client, Unchanged: r.Client != "alice"}, err
+				}
+				o.done <- fmt.Sprintf("revoke %s %v %q", r.Client, time.Until(r.Until).Round(time.Hour), r.Reason)
+				return admin.Revoked{Client: r.Client, Until: r.Until, Cut: len(r.Client) - 1, Unseen: strings.Contains(r.Client, "/")}, err
 			},
-			Unrevoke: func(client string) (bool, error) { o.done <- "unrevoke " + client; return client == "alice", err },
 		},
 	}
 	for _, edit := range edits {

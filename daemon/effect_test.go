@@ -24,8 +24,8 @@ func TestOperatorsLearnWhoseRightsChange(t *testing.T) {
 		return cfg, nil
 	})
 	const less = "alice: may no longer do anything with all resources at cluster test (rules[0] of policy all)"
-	if changed, err := control.Reload(t.Context(), false); err != nil || !slices.Contains(changed, less) {
-		t.Errorf("a reload says %q, %v", changed, err)
+	if done, err := control.Reload(t.Context(), false); err != nil || !slices.Contains(done.Changed, less) {
+		t.Errorf("a reload says %q, %v", done.Changed, err)
 	}
 	const file = `{apiVersion: kuberelay/v1alpha1, kind: Configuration, clusters: [{name: test, kubeconfig: {path: /k}}], credentials: [{name: broker, tokenFile: /t}],
 policies: [{name: read-only, rules: [{verbs: [get], nonResourceURLs: [/version]}]}],

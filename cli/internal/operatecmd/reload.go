@@ -48,12 +48,12 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 		Args:                  command.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.Do(cmd, func(ctx context.Context, client *admin.Client) error {
-				changed, last, err := client.ReloadWithLastChange(ctx, force)
+				done, err := client.Reload(ctx, force)
 				if err != nil {
 					return err
 				}
-				text := reloadText(changed, last, time.Now())
-				if slices.ContainsFunc(slices.Concat(changed, last.Changed), configdiff.AddsClient) {
+				text := reloadText(done.Changed, done.Last, time.Now())
+				if slices.ContainsFunc(slices.Concat(done.Changed, done.Last.Changed), configdiff.AddsClient) {
 					text += "\n" + rolesHint
 				}
 				_, err = fmt.Fprintln(s.Out, text)

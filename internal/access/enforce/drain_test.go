@@ -42,8 +42,8 @@ func TestOperatorsLearnWhatTheirDecisionsChange(t *testing.T) {
 	}
 	r.Revoke("alice")
 	for _, want := range []bool{true, false} {
-		if lifted, err := control.Unrevoke(t.Context(), "alice"); err != nil || lifted != want {
-			t.Errorf("lifted %t, %v, want %t", lifted, err, want)
+		if lifted, err := control.Lift(t.Context(), "alice"); err != nil || lifted.Unchanged == want {
+			t.Errorf("lifted %+v, %v, want a change: %t", lifted, err, want)
 		}
 	}
 }

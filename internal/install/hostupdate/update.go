@@ -19,7 +19,7 @@ const NoOtherHost = "There is no other host to update."
 // Process is the kuberelay that runs on this host. [admin.Client] implements it.
 type Process interface {
 	Status(context.Context) (admin.Status, error)
-	Reload(ctx context.Context, force bool) ([]string, error)
+	Reload(ctx context.Context, force bool) (admin.Reloaded, error)
 }
 
 // Files are the files that this host sends. The methods that take the process's status fail unless that process has

@@ -61,7 +61,9 @@ func (in *installation) Status(context.Context) (admin.Status, error) {
 	return in.status, in.statusErr
 }
 
-func (in *installation) Reload(context.Context, bool) ([]string, error) { return nil, in.reloadErr }
+func (in *installation) Reload(context.Context, bool) (admin.Reloaded, error) {
+	return admin.Reloaded{}, in.reloadErr
+}
 
 func (in *installation) State(context.Context, admin.Status) (history.State, []string, error) {
 	return in.own, nil, in.stateErr

@@ -243,7 +243,9 @@ func (p loneProcess) status() admin.Status {
 }
 
 func (p loneProcess) Status(context.Context) (admin.Status, error) { return p.status(), nil }
-func (loneProcess) Reload(context.Context, bool) ([]string, error) { return nil, nil }
+func (loneProcess) Reload(context.Context, bool) (admin.Reloaded, error) {
+	return admin.Reloaded{}, nil
+}
 
 // startsIn returns a [UserOptions.Issue] that writes no kubeconfig.
 func startsIn(cluster string) func(*AddedUser) (string, error) {

@@ -176,7 +176,11 @@ func (c *Configuration) AbsentUsers() []string {
 	if err != nil {
 		return nil // Validate reports it
 	}
-	return append(d.Absent(), c.index().approverWarnings(users, d)...)
+	var warnings []string
+	for _, absent := range d.Absent() {
+		warnings = append(warnings, absent.Warning)
+	}
+	return append(warnings, c.index().approverWarnings(users, d)...)
 }
 
 // placeholders returns a lookup that finds every user, with IDs that no real

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // nameSpace holds the user names that people get in a cluster, from the names of one authentication method.
@@ -181,14 +182,17 @@ func (c *Configuration) UserNameCheck() func(who *identify.Identity, cluster, us
 			isOwn := func(other *Client) bool {
 				return method == identify.OIDC && other.isFor(team.nameSource(c.Issuers), name, c.Issuers)
 			}
-			// kuberelay doctor splits these texts as it does the Message of an identify.Refusal.
 			if names.isReserved(user, isOwn) {
-				return fmt.Errorf("the user name %q is reserved for another client; "+
-					"ask an administrator to give that client another user, or to name you in its match", shorten(user))
+				return &message.AdviceError{
+					Problem: fmt.Sprintf("the user name %q is reserved for another client", shorten(user)),
+					Advice:  "ask an administrator to give that client another user, or to name you in its match",
+				}
 			}
 			if names.isTaken(user, name) {
-				return fmt.Errorf("the user name %q is reserved for somebody else in the cluster; "+
-					"ask an administrator to choose a people.prefix with which no other user name begins", shorten(user))
+				return &message.AdviceError{
+					Problem: fmt.Sprintf("the user name %q is reserved for somebody else in the cluster", shorten(user)),
+					Advice:  "ask an administrator to choose a people.prefix with which no other user name begins",
+				}
 			}
 		}
 		return nil

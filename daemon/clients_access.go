@@ -47,7 +47,7 @@ func (cs *clients) newAccess(g *generation) (a accesscontrol.Access, err error) 
 		return a, err
 	}
 	for _, absent := range a.Directory.Absent() {
-		cs.log.Warn(absent)
+		cs.log.Warn(absent.Warning)
 	}
 	for _, problem := range g.config.UnsafeSettings {
 		cs.log.Error("a setting is unsafe", zap.Error(problem))

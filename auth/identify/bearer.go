@@ -75,14 +75,14 @@ func (h *tokenHeaders) bearer() (string, *Refusal) {
 		return "", nil
 	case 1:
 	default:
-		return "", refuse(ReasonMalformed, "there is more than one Authorization header; send one")
+		return "", refuse(ReasonMalformed, "there is more than one Authorization header", "send one")
 	}
 	scheme, token, ok := strings.Cut(h.authorization[0], " ")
 	if !ok || !strings.EqualFold(scheme, bearerScheme) {
-		return "", refuse(ReasonMalformed, "the Authorization header is not \"Bearer TOKEN\"; no other scheme is supported")
+		return "", refuse(ReasonMalformed, "the Authorization header is not \"Bearer TOKEN\"", "no other scheme is supported")
 	}
 	if !isToken(token) {
-		return "", refuse(ReasonMalformed, "the Authorization header has no token after Bearer, or one with spaces or control characters")
+		return "", refuse(ReasonMalformed, "the Authorization header has no token after Bearer, or one with spaces or control characters", "")
 	}
 	return token, nil
 }
@@ -114,19 +114,19 @@ func (h *tokenHeaders) subprotocolBearer() (string, *Refusal) {
 	case tokens == 0:
 		return "", nil
 	case tokens > 1:
-		return "", refuse(ReasonMalformed, "there is more than one bearer token among the websocket subprotocols; send one")
+		return "", refuse(ReasonMalformed, "there is more than one bearer token among the websocket subprotocols", "send one")
 	case others == 0:
-		return "", refuse(ReasonMalformed, "the bearer token is the only websocket subprotocol; also offer the one to use")
+		return "", refuse(ReasonMalformed, "the bearer token is the only websocket subprotocol", "also offer the one to use")
 	case !isToken(encoded): // The decoder would skip line breaks.
-		return "", refuse(ReasonMalformed, "the websocket subprotocol of the bearer token is not unpadded base64url")
+		return "", refuse(ReasonMalformed, "the websocket subprotocol of the bearer token is not unpadded base64url", "")
 	}
 	raw, err := strict64.DecodeString(encoded)
 	if err != nil {
-		return "", refuse(ReasonMalformed, "the websocket subprotocol of the bearer token is not unpadded base64url")
+		return "", refuse(ReasonMalformed, "the websocket subprotocol of the bearer token is not unpadded base64url", "")
 	}
 	token := string(raw)
 	if !isToken(token) {
-		return "", refuse(ReasonMalformed, "the bearer token among the websocket subprotocols has spaces or control characters")
+		return "", refuse(ReasonMalformed, "the bearer token among the websocket subprotocols has spaces or control characters", "")
 	}
 	return token, nil
 }

@@ -53,7 +53,8 @@ func presentedCertificate(state *tls.ConnectionState, p *Peer) (*certificate, *R
 		}
 	}
 	if best == nil {
-		return nil, refuse(ReasonInvalidCertificate, "the client certificate was not issued by this listener's CA, or is not for a client; ask an administrator for a new one, or present none")
+		return nil, refuse(ReasonInvalidCertificate, "the client certificate was not issued by this listener's CA, or is not for a client",
+			"ask an administrator for a new one, or present none")
 	}
 	best.chains = state.VerifiedChains
 	best.revocations = p.Revocations
@@ -74,9 +75,10 @@ func (c *certificate) checkRevocation(now time.Time) *Refusal {
 	case err == nil:
 		return nil
 	case errors.Is(err, crl.ErrRevoked):
-		return refuse(ReasonRevoked, "the client certificate was revoked by its CA; get a new one")
+		return refuse(ReasonRevoked, "the client certificate was revoked by its CA", "get a new one")
 	default:
-		return refuse(ReasonUnknownStatus, "it is unknown whether the client certificate was revoked: "+err.Error()+"; an administrator must update the listener's clientCRLFile")
+		return refuse(ReasonUnknownStatus, "it is unknown whether the client certificate was revoked: "+err.Error(),
+			"an administrator must update the listener's clientCRLFile")
 	}
 }
 
@@ -115,20 +117,21 @@ func (c *certificate) serial() string {
 func (c *certificate) resolve(d *Directory, now time.Time, purpose string) (subject, time.Time, *Refusal) {
 	switch {
 	case now.Before(c.notBefore):
-		return subject{}, time.Time{}, refuse(ReasonExpired, "the client certificate is not valid yet; check the clocks")
+		return subject{}, time.Time{}, refuse(ReasonExpired, "the client certificate is not valid yet", "check the clocks")
 	case !now.Before(c.notAfter):
-		return subject{}, time.Time{}, refuse(ReasonExpired, "the client certificate has expired, at "+c.notAfter.UTC().Format(time.RFC3339)+
-			"; ask an administrator for a new one, which kuberelay kubeconfig --client issues")
+		return subject{}, time.Time{}, refuse(ReasonExpired, "the client certificate has expired, at "+c.notAfter.UTC().Format(time.RFC3339),
+			"ask an administrator for a new one, which kuberelay kubeconfig --client issues")
 	}
 	name := c.leaf.Subject.CommonName
 	all, _ := c.clients(d)
 	client, unique := d.first(all, purpose)
 	if !unique {
-		return subject{}, time.Time{}, refuse(ReasonConflict, "the certificate's subject matches two clients; ask an administrator to correct the matches")
+		return subject{}, time.Time{}, refuse(ReasonConflict, "the certificate's subject matches two clients",
+			"ask an administrator to correct the matches")
 	}
 	if client == "" {
-		return subject{}, time.Time{}, refuse(ReasonUnknownClient, "no client is configured for the certificate's common name "+`"`+printable(name, 128)+`"`+
-			"; ask an administrator to add a client with a match for it")
+		return subject{}, time.Time{}, refuse(ReasonUnknownClient, "no client is configured for the certificate's common name "+`"`+printable(name, 128)+`"`,
+			"ask an administrator to add a client with a match for it")
 	}
 	who, refusal := d.subjectOf(client, name, "the certificate's common name")
 	return who, c.notAfter, refusal

@@ -2,6 +2,7 @@ package identify
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -145,7 +146,7 @@ func TestUsersOfTheSystemAreLookedUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if absent := strings.Join(d.Absent(), "\n"); !strings.Contains(absent, `client "a"`) || !strings.Contains(absent, "unknown user no-such-user-here") {
+	if absent := fmt.Sprint(d.Absent()); !strings.Contains(absent, `client "a"`) || !strings.Contains(absent, "unknown user no-such-user-here") {
 		t.Errorf("absent: %q, want client a and its user", absent)
 	}
 	_, err = NewDirectory([]Client{{Name: "a", Match: []Match{{UnixUser: "root"}}}}, Options{})

@@ -123,8 +123,8 @@ func reason(t testing.TB, err error) string {
 	if !errors.As(err, &refusal) {
 		t.Fatalf("error is a %T, not a *Refusal: %v", err, err)
 	}
-	if strings.Contains(refusal.Message, "canary") {
-		t.Errorf("the message has a token: %s", refusal.Message)
+	if strings.Contains(refusal.Error(), "canary") {
+		t.Errorf("the message has a token: %s", refusal.Error())
 	}
 	return refusal.Reason
 }

@@ -60,7 +60,8 @@ type authentication struct {
 
 func (a *authentication) gather(ctx context.Context, r *http.Request, p *Peer, accepted Accepted) *Refusal {
 	if p.Stale {
-		return refuse(ReasonInvalidCertificate, "the client certificate was verified with a CA that has been replaced; connect again, with a certificate from the new CA")
+		return refuse(ReasonInvalidCertificate, "the client certificate was verified with a CA that has been replaced",
+			"connect again, with a certificate from the new CA")
 	}
 	var h tokenHeaders
 	h.read(r.Header)
@@ -134,8 +135,9 @@ func (a *authentication) certificate(r *http.Request, p *Peer, accepted Accepted
 // ones by their digest; others are ID tokens if they are JWTs of a configured issuer.
 func (a *authentication) token(ctx context.Context, token string, p *Peer, accepted Accepted) *Refusal {
 	if len(token) > maxToken {
-		return refuse(ReasonInvalidToken, "the bearer token is longer than "+strconv.Itoa(maxToken>>10)+" KiB; if it is an ID token with a long list of groups, "+
-			"ask the issuer's administrator to list only the groups that are assigned to this application").withLogLine("long token")
+		return refuse(ReasonInvalidToken, "the bearer token is longer than "+strconv.Itoa(maxToken>>10)+" KiB",
+			"if it is an ID token with a long list of groups, "+
+				"ask the issuer's administrator to list only the groups that are assigned to this application").withLogLine("long token")
 	}
 	if strings.HasPrefix(token, mintedPrefix) {
 		return a.mintedToken(ctx, token, p, accepted)
@@ -165,7 +167,8 @@ func (a *authentication) mintedToken(ctx context.Context, token string, p *Peer,
 		m = a.d.minter.verify(token)
 	}
 	if m == nil {
-		return refuse(ReasonInvalidToken, "the token was not issued by this host, or its signing key has changed; kuberelay credential gets a new one")
+		return refuse(ReasonInvalidToken, "the token was not issued by this host, or its signing key has changed",
+			"kuberelay credential gets a new one")
 	}
 	if refusal := m.checkPeer(p); refusal != nil {
 		return refusal
@@ -189,7 +192,8 @@ func (a *authentication) add(e credential) *Refusal {
 		return refusal
 	}
 	if a.count > 0 && who != a.identity.subject() {
-		return refuse(ReasonConflict, "the credentials of this request belong to different clients ("+a.identity.ID()+" and "+e.id()+"); send only one client's")
+		return refuse(ReasonConflict, "the credentials of this request belong to different clients ("+a.identity.ID()+" and "+e.id()+")",
+			"send only one client's")
 	}
 	a.identity.Client = who.client
 	a.identity.Person = who.person
@@ -207,7 +211,7 @@ func (a *authentication) add(e credential) *Refusal {
 // [*Refusal]. No issuer is contacted.
 func (d *Directory) Review(i *Identity, now time.Time) error {
 	if i.credentials[0] == nil {
-		return refuse(ReasonNothingPresented, "there is no client")
+		return refuse(ReasonNothingPresented, "there is no client", "")
 	}
 	for _, e := range i.credentials {
 		if e == nil {
@@ -221,7 +225,7 @@ func (d *Directory) Review(i *Identity, now time.Time) error {
 			who = cmp.Or(d.next(i, now), who)
 		}
 		if who != i.subject() {
-			return refuse(ReasonUnknownClient, "the credential of the client ("+i.ID()+") now belongs to another client")
+			return refuse(ReasonUnknownClient, "the credential of the client ("+i.ID()+") now belongs to another client", "")
 		}
 	}
 	return nil
@@ -233,10 +237,11 @@ func noCredential(p *Peer, accepted Accepted) *Refusal {
 	case accepted.Has(UID) && p.UIDKnown:
 		return unknownUID(p.UID)
 	case accepted.Has(UID) && (p.local() || accepted == NewAccepted([]Method{UID})):
-		return uidUnknown(p, "the user ID of the connecting process is unknown, so no client can be authenticated; connect from a process of this machine, on a new connection"+
-			orPresent(accepted))
+		return uidUnknown(p, "the user ID of the connecting process is unknown, so no client can be authenticated",
+			"connect from a process of this machine, on a new connection"+
+				orPresent(accepted))
 	}
-	return refuse(ReasonNothingPresented, "no credential was presented; this listener accepts "+accepted.String())
+	return refuse(ReasonNothingPresented, "no credential was presented", "this listener accepts "+accepted.String())
 }
 
 func orPresent(accepted Accepted) string {
@@ -247,9 +252,10 @@ func orPresent(accepted Accepted) string {
 }
 
 func notAccepted(what string, accepted Accepted) *Refusal {
-	return refuse(ReasonMethodNotAccepted, what+" was presented, but this listener accepts only "+accepted.String()+"; omit it, or use another listener")
+	return refuse(ReasonMethodNotAccepted, what+" was presented, but this listener accepts only "+accepted.String(),
+		"omit it, or use another listener")
 }
 
 func invalidToken() *Refusal {
-	return refuse(ReasonInvalidToken, "the bearer token is not valid; check it, or ask for a new one")
+	return refuse(ReasonInvalidToken, "the bearer token is not valid", "check it, or ask for a new one")
 }

@@ -70,7 +70,7 @@ func (t *idToken) resolveSubject(d *Directory, now time.Time, purpose string) (s
 	}
 	known := d.issuers[t.issuer.url]
 	if known == nil {
-		return subject{}, refuse(ReasonUnknownClient, "the ID token's issuer is no longer configured")
+		return subject{}, refuse(ReasonUnknownClient, "the ID token's issuer is no longer configured", "")
 	}
 	found := slices.DeleteFunc(known.matches(t), func(m match) bool { return d.skips(m.client, purpose) })
 	client, refusal := found.client(d)
@@ -95,7 +95,13 @@ func (t *idToken) resolveSubject(d *Directory, now time.Time, purpose string) (s
 
 // withLogLine adds a line for the log to a refusal. The line names the token's issuer and subject.
 func (t *idToken) withLogLine(r *Refusal) *Refusal {
-	return r.withLogLine(t.id())
+	id := t.id()
+	problem := r.Problem
+	if r.Err != nil {
+		problem = r.Err.Error()
+	}
+	r.Detail = id + ": " + problem
+	return r.withLogLine(id)
 }
 
 // addClaimAdvice is the advice for a claim that a token lacks. An issuer may keep the claims of scopes
@@ -109,9 +115,11 @@ func (t *idToken) name(p *People, managedEmail bool) (string, *Refusal) {
 	name := p.claim()
 	switch c := t.claims[name]; {
 	case c.kind != aString && c.kind != absent:
-		return "", refuse(ReasonUnknownClient, "the ID token's claim "+name+", which names the person, is "+string(c.kind)+", not a string; ask an administrator to choose another as people.claim")
+		return "", refuse(ReasonUnknownClient, "the ID token's claim "+name+", which names the person, is "+string(c.kind)+", not a string",
+			"ask an administrator to choose another as people.claim")
 	case c.text() == "":
-		return "", refuse(ReasonUnknownClient, "the ID token has no claim "+name+", which names the person; "+addClaimAdvice+"; otherwise log in with the scope that adds it")
+		return "", refuse(ReasonUnknownClient, "the ID token has no claim "+name+", which names the person",
+			addClaimAdvice+"; otherwise log in with the scope that adds it")
 	case name == "email":
 		if refusal := t.checkEmail(managedEmail); refusal != nil {
 			return "", refusal
@@ -127,12 +135,14 @@ func (t *idToken) checkEmail(managed bool) *Refusal {
 	case !has && managed, verified.kind == aBoolean && verified.values[0] == "true":
 		return nil
 	case !has:
-		return refuse(ReasonUnknownClient, "the ID token has no claim email_verified, so its e-mail address identifies nobody; "+
+		return refuse(ReasonUnknownClient, "the ID token has no claim email_verified, so its e-mail address identifies nobody",
 			"if people cannot change their own addresses at the issuer, ask an administrator to add email to the issuer's managedClaims")
 	case verified.kind == aBoolean:
-		return refuse(ReasonUnknownClient, "the ID token's e-mail address is not verified (email_verified is false), so it identifies nobody; verify it at the issuer and log in again")
+		return refuse(ReasonUnknownClient, "the ID token's e-mail address is not verified (email_verified is false), so it identifies nobody",
+			"verify it at the issuer and log in again")
 	}
-	return refuse(ReasonUnknownClient, "the ID token's email_verified is not a boolean, so its e-mail address identifies nobody; ask an administrator to use another claim than email")
+	return refuse(ReasonUnknownClient, "the ID token's email_verified is not a boolean, so its e-mail address identifies nobody",
+		"ask an administrator to use another claim than email")
 }
 
 func (t *idToken) groups(_ *Directory, name string) ([]string, *Refusal) {
@@ -142,7 +152,8 @@ func (t *idToken) groups(_ *Directory, name string) ([]string, *Refusal) {
 	case c.kind == aList, c.kind == aString, c.kind == absent:
 		return c.values, nil
 	default:
-		return nil, refuse(ReasonInvalidToken, "the ID token's claim "+name+" is "+string(c.kind)+", not a list of groups; ask an administrator to correct groupsFrom.claim")
+		return nil, refuse(ReasonInvalidToken, "the ID token's claim "+name+" is "+string(c.kind)+", not a list of groups",
+			"ask an administrator to correct groupsFrom.claim")
 	}
 }
 
@@ -176,10 +187,10 @@ func (t *idToken) clients(d *Directory) (all []string, name func(*People) string
 }
 
 func leftOut(claim string) *Refusal {
-	return refuse(ReasonInvalidToken, "the issuer has left the claim "+claim+" out of the ID token (see its _claim_names), as the list is too long; "+
+	return refuse(ReasonInvalidToken, "the issuer has left the claim "+claim+" out of the ID token (see its _claim_names), as the list is too long",
 		"ask its administrator to list only the groups that are assigned to this application")
 }
 
 func expired(at time.Time) *Refusal {
-	return refuse(ReasonExpired, "the ID token has expired, at "+at.UTC().Format(time.RFC3339)+"; log in again")
+	return refuse(ReasonExpired, "the ID token has expired, at "+at.UTC().Format(time.RFC3339), "log in again")
 }

@@ -85,12 +85,13 @@ var errUnknownIssuer = errors.New("an ID token is from an issuer that is not con
 
 func (d *Directory) unknownIssuer(name string) *Refusal {
 	if d.issuers[name+"/"] != nil || d.issuers[strings.TrimSuffix(name, "/")] != nil {
-		return refuse(ReasonInvalidToken, "the ID token's issuer is "+quoted(name)+", and the configured one differs in its last slash; "+
+		return refuse(ReasonInvalidToken, "the ID token's issuer is "+quoted(name)+", and the configured one differs in its last slash",
 			"ask an administrator to correct the issuer's URL").withLogLine("unknown issuer")
 	}
 	return &Refusal{
 		Reason: ReasonInvalidToken, Err: errUnknownIssuer,
-		Message: "the ID token's issuer " + quoted(name) + " is not configured; log in at one that is, or ask an administrator to add it",
+		Problem: "the ID token's issuer " + quoted(name) + " is not configured",
+		Advice:  "log in at one that is, or ask an administrator to add it",
 	}
 }
 
@@ -118,7 +119,8 @@ func (i *Issuer) verify(ctx context.Context, token string, keys *keySet) (*idTok
 	case signature.refusal != nil:
 		return nil, i.withLogLine(signature.refusal)
 	case signature.payload == nil:
-		return nil, i.withLogLine(refuse(ReasonInvalidToken, "the ID token is malformed, or is not signed with RSA, ECDSA, Ed25519 or ML-DSA; check that it is whole, and which algorithm the issuer uses"))
+		return nil, i.withLogLine(refuse(ReasonInvalidToken, "the ID token is malformed, or is not signed with RSA, ECDSA, Ed25519 or ML-DSA",
+			"check that it is whole, and which algorithm the issuer uses"))
 	case err != nil:
 		return nil, i.withLogLine(malformed(printableText(err.Error(), 200)))
 	}
@@ -165,7 +167,8 @@ func (t *idToken) check(now time.Time) *Refusal {
 	case !ok && t.claims["nbf"].kind != absent:
 		return malformed("nbf is not a time")
 	case from.After(now.Add(oidcclient.ClockSkew)):
-		return refuse(ReasonExpired, "the ID token is not valid before "+from.UTC().Format(time.RFC3339)+" (nbf); ask an administrator to compare the clocks of the issuer and this host")
+		return refuse(ReasonExpired, "the ID token is not valid before "+from.UTC().Format(time.RFC3339)+" (nbf)",
+			"ask an administrator to compare the clocks of the issuer and this host")
 	}
 	return nil
 }
@@ -212,27 +215,30 @@ func (c *signatureCheck) VerifySignature(ctx context.Context, token string) ([]b
 	switch known := c.keys.has(header.KeyID); {
 	case published != "":
 		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with "+header.Algorithm+", but its issuer publishes that key only for "+
-			quoted(published)+"; ask the issuer's administrator to make the two agree")
+			quoted(published), "ask the issuer's administrator to make the two agree")
 	case err != nil && (!known || header.KeyID == ""):
 		c.refusal = unavailable(err)
 	case !known && header.KeyID != "":
-		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with a key that its issuer does not publish for signatures, or with an RSA key of less than 2048 bits; "+renewalAdvice)
+		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with a key that its issuer does not publish for signatures, or with an RSA key of less than 2048 bits",
+			renewalAdvice)
 	case header.KeyID == "" && len(c.keys.keys) > maxTriedKeys:
-		c.refusal = refuse(ReasonInvalidToken, fmt.Sprintf("the ID token has no kid, and none of its issuer's first %d keys has signed it; "+
-			"ask the issuer's administrator to name the key in each token", maxTriedKeys))
+		c.refusal = refuse(ReasonInvalidToken,
+			fmt.Sprintf("the ID token has no kid, and none of its issuer's first %d keys has signed it", maxTriedKeys),
+			"ask the issuer's administrator to name the key in each token")
 	default:
-		c.refusal = refuse(ReasonInvalidToken, "the ID token's signature is not valid; "+renewalAdvice)
+		c.refusal = refuse(ReasonInvalidToken, "the ID token's signature is not valid", renewalAdvice)
 	}
 	return nil, errSignature
 }
 
 func malformed(why string) *Refusal {
-	return refuse(ReasonInvalidToken, "the ID token is malformed ("+why+"); ask the issuer's administrator to correct that")
+	return refuse(ReasonInvalidToken, "the ID token is malformed ("+why+")", "ask the issuer's administrator to correct that")
 }
 
 func unavailable(err error) *Refusal {
 	return &Refusal{
 		Reason: ReasonIssuerUnavailable, Err: err,
-		Message: "the keys of the ID token's issuer cannot be fetched now, so the token cannot be verified; try again, or use another credential",
+		Problem: "the keys of the ID token's issuer cannot be fetched now, so the token cannot be verified",
+		Advice:  "try again, or use another credential",
 	}
 }

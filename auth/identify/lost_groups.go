@@ -69,7 +69,7 @@ func (d *Directory) checkLostGroups(uid uint32, m member, client, purpose string
 	}
 	return &Refusal{
 		Reason: ReasonUIDUnknown, Err: fmt.Errorf("the system no longer knows the groups %v of the user %s", m.lost, m.name),
-		Message: fmt.Sprintf("the user ID %d was in a group that cannot be looked up now; try again when the directory service is back, "+
-			"or ask an administrator to remove the unixGroup of a deleted group", uid),
+		Problem: fmt.Sprintf("the user ID %d was in a group that cannot be looked up now", uid),
+		Advice:  "try again when the directory service is back, or ask an administrator to remove the unixGroup of a deleted group",
 	}
 }

@@ -137,7 +137,8 @@ func (m *minted) id() string { return "minted:" + revocable.OfUID(m.uid).String(
 func (m *minted) resolve(d *Directory, _ time.Time, purpose string) (subject, time.Time, *Refusal) {
 	who, refusal := d.subjectOfUID(m.uid, "")
 	if refusal != nil || who.name() != m.client {
-		return subject{}, time.Time{}, refuse(ReasonUnknownClient, "the token's client is no longer configured, or not for the token's user; ask an administrator to configure it")
+		return subject{}, time.Time{}, refuse(ReasonUnknownClient, "the token's client is no longer configured, or not for the token's user",
+			"ask an administrator to configure it")
 	}
 	if d.skips(who.client, purpose) {
 		who, refusal = d.subjectOfUID(m.uid, purpose)
@@ -158,7 +159,7 @@ func (m *minted) checkExpiry(now time.Time) *Refusal {
 	if now.Before(m.expires) {
 		return nil
 	}
-	return refuse(ReasonExpired, "the token has expired; kuberelay credential gets a new one")
+	return refuse(ReasonExpired, "the token has expired", "kuberelay credential gets a new one")
 }
 
 // checkPeer refuses a peer that may not use the token. A process on this machine must belong to the user
@@ -169,9 +170,11 @@ func (m *minted) checkPeer(p *Peer) *Refusal {
 	case !p.local():
 		return nil
 	case !p.UIDKnown:
-		return uidUnknown(p, "the user ID of the connecting process is unknown, and the token is valid for only one user; try again on a new connection")
+		return uidUnknown(p, "the user ID of the connecting process is unknown, and the token is valid for only one user",
+			"try again on a new connection")
 	case p.UID != m.uid:
-		return refuse(ReasonUIDMismatch, "the token belongs to another user than the one of this connection; get your own with kuberelay credential")
+		return refuse(ReasonUIDMismatch, "the token belongs to another user than the one of this connection",
+			"get your own with kuberelay credential")
 	}
 	return nil
 }

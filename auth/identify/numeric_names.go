@@ -108,7 +108,7 @@ func adviceOnNumericName(uid uint32) string {
 
 // uidAsName returns the refusal for a uid in the result of [Directory.findUIDsAsNames].
 func uidAsName(uid uint32) *Refusal {
-	return refuse(ReasonUnknownClient, fmt.Sprintf(
-		"a unixUser in the configuration is the user ID %d, which this connection comes from, but no user has that name; "+
-			"unless the directory service is down, ask an administrator to %s", uid, adviceOnNumericName(uid)))
+	return refuse(ReasonUnknownClient,
+		fmt.Sprintf("a unixUser in the configuration is the user ID %d, which this connection comes from, but no user has that name", uid),
+		"unless the directory service is down, ask an administrator to "+adviceOnNumericName(uid))
 }

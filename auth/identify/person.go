@@ -48,14 +48,15 @@ func (d *Directory) subjectOf(client, name, from string) (subject, *Refusal) {
 		return subject{client: client}, nil
 	}
 	if name == "" {
-		return subject{}, refuse(ReasonUnknownClient, from+" does not name a person, and the client is many people; ask an administrator which name it must have")
+		return subject{}, refuse(ReasonUnknownClient, from+" does not name a person, and the client is many people",
+			"ask an administrator which name it must have")
 	}
 	name = people.Prefix + name
 	switch {
 	case len(name) > maxPerson, !header.Writable(name):
-		return subject{}, refuse(ReasonUnknownClient, "the name in "+from+" is too long, or has characters that a name cannot have")
+		return subject{}, refuse(ReasonUnknownClient, "the name in "+from+" is too long, or has characters that a name cannot have", "")
 	case strings.HasPrefix(name, systemPrefix):
-		return subject{}, refuse(ReasonUnknownClient, "the name in "+from+" is reserved for Kubernetes")
+		return subject{}, refuse(ReasonUnknownClient, "the name in "+from+" is reserved for Kubernetes", "")
 	}
 	return subject{client, name}, nil
 }

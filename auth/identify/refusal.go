@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // The reasons of a [Refusal]. The client finds them among the causes in the response's Status.
@@ -43,30 +45,29 @@ type Refusal struct {
 	// Reason is one of the Reason constants.
 	Reason string
 
-	// Message tells the client what is wrong and what to do. It contains nothing secret,
+	// Problem and Advice tell the client what is wrong and what to do. They contain nothing secret,
 	// and no client's name.
-	Message string
+	message.AdviceError
+
+	// Detail is the problem as an operator should see it: with the ID token's name, and with the cause if
+	// there is one. It is empty unless a verified ID token was refused.
+	Detail string
 
 	// Err is the underlying cause, often nil. It is for the log, not for the client, and
 	// quotes no credential.
 	Err error
 }
 
-// Write a Message as "PROBLEM; ADVICE". Refusal is released without a field for the advice, so kuberelay doctor
-// splits the text there, and drops "ask an administrator to ". It prefers a log line that begins with the
-// credential's name. TestARefusalIsSplitIntoProblemAndAdvice in package doctor pins both sides.
-
-// Error returns the message.
-func (r *Refusal) Error() string { return r.Message }
-
 // Unwrap returns the underlying cause.
 func (r *Refusal) Unwrap() error { return r.Err }
 
-func refuse(reason, message string) *Refusal { return &Refusal{Reason: reason, Message: message} }
+func refuse(reason, problem, advice string) *Refusal {
+	return &Refusal{Reason: reason, Problem: problem, Advice: advice}
+}
 
 // withLogLine sets Err to a line for the log. The line says what was refused, followed by the cause, or
 // by the message if there is no cause.
 func (r *Refusal) withLogLine(what string) *Refusal {
-	r.Err = fmt.Errorf("%s: %w", what, cmp.Or(r.Err, errors.New(r.Message)))
+	r.Err = fmt.Errorf("%s: %w", what, cmp.Or(r.Err, errors.New(r.Error())))
 	return r
 }

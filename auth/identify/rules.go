@@ -138,12 +138,13 @@ func (s *rules) candidates(t *idToken, yield func(*rule)) {
 // it applies.
 func (s *rules) checkRule(r *rule, t *idToken) *Refusal {
 	if t.whyNotIDToken != "" && !r.settings.AnyTokenType {
-		return refuse(ReasonInvalidToken, "the token is not an ID token ("+t.whyNotIDToken+"); present the ID token, or ask an administrator to set the issuer's anyTokenType")
+		return refuse(ReasonInvalidToken, "the token is not an ID token ("+t.whyNotIDToken+")",
+			"present the ID token, or ask an administrator to set the issuer's anyTokenType")
 	}
 	party := t.claims["azp"].text()
 	matchesParty := func(pattern string) bool { return wildcard.Match(pattern, party) }
 	if party != "" && party != r.settings.Audience && !slices.ContainsFunc(r.settings.AuthorizedParties, matchesParty) {
-		return refuse(ReasonInvalidToken, "the ID token was issued to another application (its azp is "+quoted(party)+"); "+
+		return refuse(ReasonInvalidToken, "the ID token was issued to another application (its azp is "+quoted(party)+")",
 			"log in with the client ID that is configured here, or ask an administrator to add that application to the issuer's authorizedParties")
 	}
 	for _, c := range r.conditions {
@@ -152,9 +153,11 @@ func (s *rules) checkRule(r *rule, t *idToken) *Refusal {
 		}
 		switch {
 		case isSingle(c.claim):
-			return refuse(ReasonUnknownClient, "the ID token's claim "+c.claim+" is a list, so it identifies nobody; ask the issuer's administrator to send one value")
+			return refuse(ReasonUnknownClient, "the ID token's claim "+c.claim+" is a list, so it identifies nobody",
+				"ask the issuer's administrator to send one value")
 		case !r.lists:
-			return refuse(ReasonUnknownClient, "the ID token's claim "+c.claim+" is a list, where one value is expected; ask an administrator to add list: true to the match")
+			return refuse(ReasonUnknownClient, "the ID token's claim "+c.claim+" is a list, where one value is expected",
+				"ask an administrator to add list: true to the match")
 		}
 	}
 	return nil
@@ -209,7 +212,8 @@ func (all matches) client(d *Directory) (client string, refusal *Refusal) {
 		}
 		first, unique := d.prefer(client, m.client)
 		if !unique {
-			refusal = refuse(ReasonConflict, "the ID token's claims match two clients; ask an administrator to correct the matches")
+			refusal = refuse(ReasonConflict, "the ID token's claims match two clients",
+				"ask an administrator to correct the matches")
 			refusal.Err = fmt.Errorf("the ID token matches both client %q and client %q: change one of their matches",
 				client, m.client)
 			return "", refusal
@@ -230,7 +234,8 @@ func (all matches) client(d *Directory) (client string, refusal *Refusal) {
 // unmatched returns why the token matches no rule.
 func (s *rules) unmatched(t *idToken) (refusal *Refusal) {
 	if audience := t.claims["aud"]; !slices.ContainsFunc(audience.values, func(a string) bool { return s.audiences[a] }) {
-		refusal = refuse(ReasonInvalidToken, "the ID token was issued for another audience (it has "+audience.format("aud")+"); log in with the client ID that is configured here")
+		refusal = refuse(ReasonInvalidToken, "the ID token was issued for another audience (it has "+audience.format("aud")+")",
+			"log in with the client ID that is configured here")
 		refusal.Err = fmt.Errorf("the ID token has %s, and no match has that audience; the first has %q",
 			audience.format("aud"), s.all[0].settings.Audience)
 		return refusal
@@ -243,13 +248,16 @@ func (s *rules) unmatched(t *idToken) (refusal *Refusal) {
 	for n, name := range s.claims {
 		has[n] = t.claims[name].format(name)
 	}
-	text := "no client is configured for the ID token's claims; ask an administrator to add a client with a match for them"
+	problem := "no client is configured for the ID token's claims"
+	advice := "ask an administrator to add a client with a match for them"
 	if lacks := s.lacking(t); lacks != "" {
-		text = "no client is configured for the ID token, which lacks " + lacks + "; " + addClaimAdvice + "; otherwise ask an administrator to add a match for you"
+		problem = "no client is configured for the ID token, which lacks " + lacks
+		advice = addClaimAdvice + "; otherwise ask an administrator to add a match for you"
 	}
 	return &Refusal{
 		Reason:  ReasonUnknownClient,
-		Message: text,
+		Problem: problem,
+		Advice:  advice,
 		Err:     errors.New("no match fits the ID token, which has " + message.ListFirst(10, has) + s.nearest(t)),
 	}
 }

@@ -56,9 +56,9 @@ func (t *tokenEntry) resolve(d *Directory, now time.Time, _ string) (subject, ti
 	e := d.tokens[t.sum]
 	switch {
 	case e == nil:
-		return subject{}, time.Time{}, refuse(ReasonInvalidToken, "the bearer token is no longer valid; ask for a new one")
+		return subject{}, time.Time{}, refuse(ReasonInvalidToken, "the bearer token is no longer valid", "ask for a new one")
 	case !e.expires.IsZero() && !now.Before(e.expires):
-		return subject{}, time.Time{}, refuse(ReasonExpired, "the bearer token has expired; ask for a new one")
+		return subject{}, time.Time{}, refuse(ReasonExpired, "the bearer token has expired", "ask for a new one")
 	}
 	return subject{client: e.client}, e.expires, nil
 }

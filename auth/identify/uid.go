@@ -50,12 +50,12 @@ func unknownUID(uid uint32) *Refusal {
 	if uid == 0 { // no name or group matches root
 		advice = "connect as a person's own Unix user, or add a client with match: [{uid: 0}] to the configuration"
 	}
-	return refuse(ReasonUnknownClient, "no client is configured for the user ID "+id+", which this connection comes from; "+advice)
+	return refuse(ReasonUnknownClient, "no client is configured for the user ID "+id+", which this connection comes from", advice)
 }
 
 // uidUnknown returns the refusal for a peer whose user ID is required but unknown.
-func uidUnknown(p *Peer, message string) *Refusal {
-	r := refuse(ReasonUIDUnknown, message)
+func uidUnknown(p *Peer, problem, advice string) *Refusal {
+	r := refuse(ReasonUIDUnknown, problem, advice)
 	if p.Why != "" {
 		r.Err = errors.New("the user ID of the connecting process is unknown: " + p.Why)
 	}
@@ -119,7 +119,8 @@ func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal)
 	if client == "" {
 		var unique bool
 		if client, unique = d.first(d.clientsOfGroups(uid, m), purpose); !unique {
-			return subject{}, refuse(ReasonConflict, "the groups of the user match two clients; ask an administrator to correct the matches")
+			return subject{}, refuse(ReasonConflict, "the groups of the user match two clients",
+				"ask an administrator to correct the matches")
 		}
 		if refusal := d.checkLostGroups(uid, m, client, purpose); refusal != nil {
 			return subject{}, refusal
@@ -156,6 +157,7 @@ func (d *Directory) clientsNamed(groups []string) (all []string) {
 func unknownUser(uid uint32, err error) *Refusal {
 	return &Refusal{
 		Reason: ReasonUIDUnknown, Err: err,
-		Message: "the name and the groups of the user ID " + strconv.FormatUint(uint64(uid), 10) + " cannot be looked up now; try again",
+		Problem: "the name and the groups of the user ID " + strconv.FormatUint(uint64(uid), 10) + " cannot be looked up now",
+		Advice:  "try again",
 	}
 }

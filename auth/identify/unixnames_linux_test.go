@@ -109,7 +109,7 @@ func TestNamesMatchInEverySpellingThatTheSystemFinds(t *testing.T) {
 		d := b.start("up")
 		b.want(2002, "outside/dora@corp")
 		b.want(2003, lou)
-		if absent := d.Absent(); len(absent) != 1 || !strings.Contains(absent[0], `unixGroup "mistyped"`) {
+		if absent := d.Absent(); len(absent) != 1 || !strings.Contains(absent[0].Warning, `unixGroup "mistyped"`) {
 			t.Errorf("warnings: %q", absent)
 		}
 		for name, want := range map[string][]string{"Carl@corp": {"carl@corp", "Carl@corp"}, "2001": nil, "eve": nil} {

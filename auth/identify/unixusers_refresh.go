@@ -65,11 +65,15 @@ func (d *Directory) UnixUsers() []string {
 	return names
 }
 
-// Absent returns a warning for each unixUser and unixGroup that the system does not know. Such a
-// name identifies nobody until the system knows it.
-func (d *Directory) Absent() (all []string) {
-	// The released signature returns only text, so kuberelay users add selects its warnings by the quoted
-	// name. TestAddingAUserWarnsOnlyAboutThatUsersAccount in package setup pins both sides.
+// Absence is a unixUser or unixGroup that the system does not know. It identifies nobody until the system knows it.
+type Absence struct {
+	Client  string
+	Name    string // of the user or group
+	Warning string
+}
+
+// Absent returns each unixUser and unixGroup that the system does not know.
+func (d *Directory) Absent() (all []Absence) {
 	for _, u := range d.users {
 		if u.absent == nil {
 			continue
@@ -80,12 +84,13 @@ func (d *Directory) Absent() (all []string) {
 			warning = fmt.Sprintf("client %q has the unixUser %q, which is no login name here, so whoever has that user ID is refused: %s (%v)",
 				u.client, u.name, adviceOnNumericName(uid), u.absent)
 		}
-		all = append(all, warning)
+		all = append(all, Absence{Client: u.client, Name: u.name, Warning: warning})
 	}
 	for _, name := range d.unresolved.groups {
 		if err := d.system.groups.get(name).err; err != nil {
-			all = append(all, fmt.Sprintf("client %q cannot be authenticated by unixGroup %q until this system knows the group: %v",
-				d.unixGroups[name], name, err))
+			client := d.unixGroups[name]
+			warning := fmt.Sprintf("client %q cannot be authenticated by unixGroup %q until this system knows the group: %v", client, name, err)
+			all = append(all, Absence{Client: client, Name: name, Warning: warning})
 		}
 	}
 	return all

@@ -122,7 +122,7 @@ func (all matches) checkSafe(client string) *Refusal {
 	if slices.ContainsFunc(all, admits) {
 		return nil
 	}
-	refusal := refuse(ReasonUnknownClient, "the match for the ID token's claims is unsafe, and admits nobody; "+
+	refusal := refuse(ReasonUnknownClient, "the match for the ID token's claims is unsafe, and admits nobody",
 		"ask an administrator to correct what kuberelay check reports")
 	refusal.Err = fmt.Errorf("only an unsafe match of client %q fits the ID token: correct what kuberelay check reports", client)
 	return refusal

@@ -62,7 +62,7 @@ func TestAnUnsafeMatchAdmitsNobodyAndKeepsItsPlace(t *testing.T) {
 				token.claims[name] = claim{kind: aString, values: []string{value}}
 			}
 			who, refusal := token.resolveSubject(d, time.Unix(1, 0), "")
-			if who.client != c.client || refusal != nil && !strings.Contains(refusal.Message, c.refusal) {
+			if who.client != c.client || refusal != nil && !strings.Contains(refusal.Error(), c.refusal) {
 				t.Errorf("client %q and %v, want %q and %q", who.client, refusal, c.client, c.refusal)
 			}
 		})

@@ -13,7 +13,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
-	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -98,20 +97,22 @@ func passedOver(f *findings, clients *identify.Directory, used []identify.Identi
 	}
 }
 
-// refused adds the error that the client gets, or the logged error if that has more detail. It splits the
-// text, because the released [identify.Refusal] has no field for the advice.
+// refused adds the error that the client gets, or the logged error if that has more detail.
 func refused(f *findings, check string, err error) {
-	what, do, _ := strings.Cut(err.Error(), "; ")
-	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Err != nil {
-		switch cause := r.Err.Error(); {
-		case r.Reason == identify.ReasonIssuerUnavailable:
-			what = cause
-			do = diagnosis.IssuerRemedy(oidcclient.Cause(r.Err))
-		case revocable.Name(cause).IsCredential(): // the cause begins with the token's identity
-			what = strings.TrimSuffix(cause, "; "+do)
+	e := message.AdviceError{Problem: err.Error()}
+	if advised, ok := errors.AsType[*message.AdviceError](err); ok {
+		e = *advised
+	}
+	if r, ok := errors.AsType[*identify.Refusal](err); ok {
+		e.Problem = cmp.Or(r.Detail, r.Problem)
+		e.Advice = r.Advice
+		if r.Reason == identify.ReasonIssuerUnavailable && r.Err != nil {
+			e.Problem = r.Err.Error()
+			e.Advice = diagnosis.IssuerRemedy(oidcclient.Cause(r.Err))
 		}
 	}
-	f.fail(check, cmp.Or(strings.ReplaceAll(do, "ask an administrator to ", ""), "use another token"), "%s", what)
+	advice := strings.ReplaceAll(e.Advice, "ask an administrator to ", "") // the reader is one
+	f.fail(check, cmp.Or(advice, "use another token"), "%s", e.Problem)
 }
 
 // granted adds the user that a grant's cluster sees. of follows the policy's name.

@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )
 
-func TestARefusalIsSplitIntoProblemAndAdvice(t *testing.T) {
+func TestARefusalIsShownAsProblemAndAdvice(t *testing.T) {
 	issuer := fakeissuer.Start(t)
 	folder := newFolder(t, fakeapi.New(t, fakeapi.Options{}))
 	text := strings.NewReplacer(folder.withTeam(issuer, issuer.URL)...).Replace(folderConfig)
@@ -41,8 +41,8 @@ func TestARefusalIsSplitIntoProblemAndAdvice(t *testing.T) {
 	_, tooManyGroups := template.For("ann", groups)
 
 	for _, c := range []struct {
-		err                       error
-		released, problem, advice string
+		err                      error
+		message, problem, advice string
 	}{
 		{
 			unmatched,
@@ -57,8 +57,8 @@ func TestARefusalIsSplitIntoProblemAndAdvice(t *testing.T) {
 			"allow fewer",
 		},
 	} {
-		if c.err == nil || c.err.Error() != c.released {
-			t.Fatalf("got %v, want %q", c.err, c.released)
+		if c.err == nil || c.err.Error() != c.message {
+			t.Fatalf("got %v, want %q", c.err, c.message)
 		}
 		var f findings
 		refused(&f, "identity", c.err)

@@ -38,7 +38,7 @@ func (f *canIFlags) askForPerson(ctx context.Context, s command.Streams, q *canI
 	for _, attempt := range simulation.Attempts {
 		var a personAnswer
 		if attempt.Refusal != nil {
-			a.canIAnswer = denied("%s", attempt.Refusal.Message)
+			a.canIAnswer = denied("%s", attempt.Refusal.Error())
 		} else if a, err = f.answerIdentity(ctx, q, simulation.Directory, attempt.Identity, cluster); err != nil {
 			return err
 		}

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
@@ -340,9 +338,9 @@ func (a *addition) checkAccount() error {
 	if err != nil {
 		return a.invalid(err)
 	}
-	for _, warning := range d.Absent() {
-		if a.Unix && strings.Contains(warning, strconv.Quote(a.Name)) { // Absent quotes each name
-			a.warn("%s. If %s works on another machine, remove the user, and add them again with --auth", warning, a.Name)
+	for _, absent := range d.Absent() {
+		if a.Unix && (absent.Client == a.Name || absent.Name == a.Name) {
+			a.warn("%s. If %s works on another machine, remove the user, and add them again with --auth", absent.Warning, a.Name)
 		}
 	}
 	return nil

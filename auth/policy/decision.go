@@ -29,34 +29,39 @@ type Decision struct {
 //
 // It quotes only the fields of RequestInfo, with limited length, and nothing from the query.
 func (d Decision) Reason() string {
-	// The released signature returns only text, so answer.Policy recognizes a hint by the "; " before it.
-	// Use that separator for hints only. TestPolicyAddsAdviceOnlyToAReasonWithoutAHint pins both sides.
+	reason, hint := d.Explain()
+	return reason + hint
+}
+
+// Explain returns the two parts of [Decision.Reason]. The hint, which may be empty, helps the client to change the
+// request. It begins with its own separator.
+func (d Decision) Explain() (reason, hint string) {
 	if d.policy == nil || d.request == nil || d.request.Info == nil {
-		return "no policy allows it"
+		return "no policy allows it", ""
 	}
 	subject := subject(d.request.Info)
 	verb := d.request.Info.Verb
 	switch {
 	case d.Allowed && d.Rule == OwnRights:
-		return "every client may ask for its own rights"
+		return "every client may ask for its own rights", ""
 	case d.Allowed && d.Rule == OwnNamespaces:
-		return fmt.Sprintf("listNamespaces allows %s on the namespaces that policy %q names", d.Verb, d.policy.name)
+		return fmt.Sprintf("listNamespaces allows %s on the namespaces that policy %q names", d.Verb, d.policy.name), ""
 	case d.Allowed:
-		return fmt.Sprintf("rules[%d] of policy %q allows %s on %s", d.Rule, d.policy.name, d.Verb, subject)
+		return fmt.Sprintf("rules[%d] of policy %q allows %s on %s", d.Rule, d.policy.name, d.Verb, subject), ""
 	case d.Verb == "":
-		return fmt.Sprintf("no policy can allow the method of the request for %s", subject)
+		return fmt.Sprintf("no policy can allow the method of the request for %s", subject), ""
 	case d.policy.flag != "":
-		return fmt.Sprintf("%s refuses %s on %s", d.policy.flag, d.Verb, subject) + d.namespaceHint() + d.dryRunHint()
+		return fmt.Sprintf("%s refuses %s on %s", d.policy.flag, d.Verb, subject), d.namespaceHint() + d.dryRunHint()
 	case d.exceptingRule() >= 0:
 		return fmt.Sprintf("rules[%d] of policy %q excludes %s on %s, and no other rule allows it",
-			d.exceptingRule(), d.policy.name, d.Verb, subject)
+			d.exceptingRule(), d.policy.name, d.Verb, subject), ""
 	case verb == "":
-		return fmt.Sprintf("%s needs the verb %s, and no rule of policy %q allows it", subject, d.Verb, d.policy.name)
+		return fmt.Sprintf("%s needs the verb %s, and no rule of policy %q allows it", subject, d.Verb, d.policy.name), ""
 	case d.Verb != verb:
 		return fmt.Sprintf("%s %s needs the verb %s, and no rule of policy %q allows it",
-			plain(verb), subject, d.Verb, d.policy.name)
+			plain(verb), subject, d.Verb, d.policy.name), ""
 	}
-	return fmt.Sprintf("no rule of policy %q allows %s on %s", d.policy.name, d.Verb, subject) + d.namespaceHint()
+	return fmt.Sprintf("no rule of policy %q allows %s on %s", d.policy.name, d.Verb, subject), d.namespaceHint()
 }
 
 // exceptingRule returns the first rule that would allow the missing verb if it had no exceptions, or -1

@@ -98,8 +98,8 @@ func (s shared) runCheck(c *Caller, w writecheck.Write) *forward.Failure {
 			Answer: localreply.NoUpstream("the policy needs a dry run of the request, which has failed" + localreply.LookUp(s.auditedID())),
 			Cause:  err,
 		}
-	case refusal.ByRules:
-		return &forward.Failure{Answer: localreply.Policy(refusal.Message, &c.Request, ""), Refused: forward.RefusedPolicy}
+	case refusal.ByRules != nil:
+		return &forward.Failure{Answer: localreply.Policy(*refusal.ByRules, &c.Request, ""), Refused: forward.RefusedPolicy}
 	case refusal.Status == nil && refusal.Code == http.StatusForbidden:
 		of := cmp.Or(c.Grant.Policy.Flags(), "policy "+c.Grant.PolicyName)
 		return &forward.Failure{Answer: localreply.Forbidden("Policy", of+": "+refusal.Message), Refused: forward.RefusedPolicy}

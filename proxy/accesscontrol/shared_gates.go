@@ -179,7 +179,7 @@ func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, esca
 	}()
 	if !decision.Allowed {
 		request.ClusterWide = decision.AdvisesNamespace() && clusterWide(in.r.Context(), on, &request)
-		in.deny(admin.DeniedForbidden, localreply.Policy(decision.Reason(), &request, client.requestHint(in.cluster, &request)))
+		in.deny(admin.DeniedForbidden, localreply.Policy(decision, &request, client.requestHint(in.cluster, &request)))
 		return nil
 	}
 	if grant.impersonationIgnored(as) {

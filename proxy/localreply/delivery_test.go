@@ -98,27 +98,27 @@ func TestRefusalsSayWhatWasAskedAndHowToGoOn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return Policy("no", &request, onRequest)
+		return Policy(policy.Decision{}, &request, onRequest)
 	}
 	for want, got := range map[string]Status{
-		`host name "example.com"; use`:      Host(get("/api")),
-		"exist; check the server's URL":     Cluster(""),
-		"exist; request it":                 Cluster("; request it"),
-		"set the listener's field cluster":  NoCluster(),
-		"no; request it":                    denied("/api/v1/pods", "; request it"),
-		"no; kubectl auth can-i --list":     denied("/api/v1/pods", ""),
-		"add that path":                     denied("/version/", ""),
-		message.ClientPathsRule:             denied("/api", ""),
-		"no; leave out --as":                Impersonation(errors.New("no"), ""),
-		"give them to kuberelay run itself": Impersonation(errors.New("no"), "--read-only"),
-		"--as-user-extra, or give these":    UnsupportedImpersonation(errors.New("no"), true),
-		"into the address bar":              CrossSite(get("/api", "Sec-Fetch-Mode", "navigate")),
-		"with --www":                        CrossSite(get("/api")),
-		"the path /x; use":                  Filter(get("/x"), filter.Path),
-		"the method GET; use":               Filter(get("/x"), filter.Method),
-		"the host name example.com; use":    Filter(get("/x"), filter.Host),
-		`the path "/x" is outside`:          OutsidePrefix(get("/x")),
-		"returns 401 Unauthorized; start ":  WatchRefused(http.StatusUnauthorized),
+		`host name "example.com"; use`:                   Host(get("/api")),
+		"exist; check the server's URL":                  Cluster(""),
+		"exist; request it":                              Cluster("; request it"),
+		"set the listener's field cluster":               NoCluster(),
+		"no policy allows it; request it":                denied("/api/v1/pods", "; request it"),
+		"no policy allows it; kubectl auth can-i --list": denied("/api/v1/pods", ""),
+		"add that path":                                  denied("/version/", ""),
+		message.ClientPathsRule:                          denied("/api", ""),
+		"no; leave out --as":                             Impersonation(errors.New("no"), ""),
+		"give them to kuberelay run itself":              Impersonation(errors.New("no"), "--read-only"),
+		"--as-user-extra, or give these":                 UnsupportedImpersonation(errors.New("no"), true),
+		"into the address bar":                           CrossSite(get("/api", "Sec-Fetch-Mode", "navigate")),
+		"with --www":                                     CrossSite(get("/api")),
+		"the path /x; use":                               Filter(get("/x"), filter.Path),
+		"the method GET; use":                            Filter(get("/x"), filter.Method),
+		"the host name example.com; use":                 Filter(get("/x"), filter.Host),
+		`the path "/x" is outside`:                       OutsidePrefix(get("/x")),
+		"returns 401 Unauthorized; start ":               WatchRefused(http.StatusUnauthorized),
 	} {
 		if !strings.Contains(got.Message, want) || strings.Contains(got.Message, "--disable-filter") {
 			t.Errorf("got %q, want %q", got.Message, want)

@@ -3,7 +3,6 @@ package localreply
 import (
 	"fmt"
 	"net/http"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -67,7 +66,9 @@ func NoCluster() Status {
 }
 
 // Policy is for a request that no policy allows. onRequest is as for [Cluster].
-func Policy(reason string, r *policy.Request, onRequest string) Status {
+func Policy(d policy.Decision, r *policy.Request, onRequest string) Status {
+	reason, hint := d.Explain()
+	reason += hint
 	switch {
 	case onRequest != "":
 		reason += onRequest
@@ -75,7 +76,7 @@ func Policy(reason string, r *policy.Request, onRequest string) Status {
 		reason += "; ask kuberelay's operator to add that path to the policy's nonResourceURLs"
 	case !r.Info.IsResourceRequest && isDiscovery(r.Info.Path):
 		reason += "; kubectl and Helm need it: ask kuberelay's operator to add the rule " + message.ClientPathsRule
-	case !strings.Contains(reason, "; "): // otherwise [policy.Decision.Reason] has added a hint
+	case hint == "":
 		reason += "; kubectl auth can-i --list shows what is allowed"
 	}
 	return Forbidden("Policy", reason)

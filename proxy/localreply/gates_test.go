@@ -33,8 +33,7 @@ func TestPolicyAddsAdviceOnlyToAReasonWithoutAHint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		reason := compiled.Decide(&request).Reason()
-		if got := Policy(reason, &request, "").Message; !strings.HasSuffix(got, c.want) {
+		if got := Policy(compiled.Decide(&request), &request, "").Message; !strings.HasSuffix(got, c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}

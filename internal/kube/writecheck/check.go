@@ -63,8 +63,8 @@ type Refusal struct {
 	Message string
 	// Status is the cluster's response to a dry run or read; nil: the refusal is kuberelay's.
 	Status []byte
-	// ByRules says that Message is the policy's own reason, as for a request that no rule allows.
-	ByRules bool
+	// ByRules is the policy's decision if Message is its reason, as for a request that no rule allows.
+	ByRules *policy.Decision
 }
 
 func (r *Refusal) Error() string { return r.Message }

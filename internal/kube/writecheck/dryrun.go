@@ -32,7 +32,8 @@ func (w *Write) checkDryRun(body []byte) ([]byte, error) {
 		asked = policy.IsDryRun(d.dryRun()) && !d.deletesUnsafely()
 	}
 	if !asked {
-		return nil, &Refusal{Code: http.StatusForbidden, Message: w.decideReal().Reason(), ByRules: true}
+		d := w.decideReal()
+		return nil, &Refusal{Code: http.StatusForbidden, Message: d.Reason(), ByRules: &d}
 	}
 	switch w.Owner() {
 	case KubeAPIServer:

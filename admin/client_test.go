@@ -42,11 +42,11 @@ func TestClientAndControlAgree(t *testing.T) {
 		t.Errorf("Reload: %+v, %v", reloaded, err)
 	}
 	revoked, err := client.Revoke(ctx, "alice", 24*time.Hour, "lost")
-	if want := (Revoked{Client: "alice", Cut: 3, FollowsPeople: true, Until: noon.Add(24 * time.Hour)}); err != nil || revoked != want {
+	if want := (Revoked{Client: "alice", Cut: 3, FollowsPeople: true, Until: noon.Add(24 * time.Hour)}); err != nil || !cmp.Equal(revoked, want) {
 		t.Errorf("Revoke: %+v, %v, want %+v", revoked, err, want)
 	}
 	forever, err := client.Revoke(ctx, "alice", 0, "")
-	if want := (Revoked{Client: "alice", Cut: 3, FollowsPeople: true}); err != nil || forever != want {
+	if want := (Revoked{Client: "alice", Cut: 3, FollowsPeople: true}); err != nil || !cmp.Equal(forever, want) {
 		t.Errorf("Revoke without a time: %+v, %v, want %+v", forever, err, want)
 	}
 	if effect, err := client.Drain(ctx, "prod", "a"); err != nil || effect != (DrainEffect{StillUsed: true}) {

@@ -43,11 +43,11 @@ type Revoked struct {
 	// Similar is a caller who is still served, and may be who was meant: their name differs only in letter case, or
 	// they have the same OIDC subject.
 	Similar string `json:"similar,omitempty"`
-	// Namesakes lists, one on each line, the clients and people that a cluster knows by the name of the
+	// Namesakes lists the clients and people that a cluster knows by the name of the
 	// revoked client, and that are still served.
-	Namesakes string `json:"namesakes,omitempty"`
+	Namesakes Lines `json:"namesakes,omitempty"`
 	// Served lists those of Namesakes that are known to exist: clients, and people who have called.
-	Served string `json:"served,omitempty"`
+	Served []string `json:"served,omitempty"`
 	// Unsaved is true if this host has no state file, so that a restart ends the revocation.
 	Unsaved bool `json:"unsaved,omitempty"`
 	// FollowsPeople is true unless the process is v0.15.0 or earlier, whose revocations do not follow a person to
@@ -56,12 +56,12 @@ type Revoked struct {
 	// Unshared is how many of the recorded credentials did not fit into the message to the other hosts.
 	Unshared int `json:"unshared,omitempty"`
 	// Omitted lists the former credentials of a removed client that were not recorded, because other clients
-	// match them now. Each line has a credential, a space, and that client.
-	Omitted string `json:"omitted,omitempty"`
+	// match them now.
+	Omitted Omissions `json:"omitted,omitempty"`
 	// UnixUser is the account that a revoked uid stands for on all hosts, if that is known.
 	UnixUser string `json:"unixUser,omitempty"`
 	// Remaining is set only after a lift: see [Lifted].
-	Remaining string `json:"remaining,omitempty"`
+	Remaining Lines `json:"remaining,omitempty"`
 }
 
 // EndedShells are exec sessions whose connection was closed. Their processes in the pod may keep
@@ -77,8 +77,8 @@ type Lifted struct {
 	Hosts     *Hosts `json:"hosts,omitempty"`     // nil without gossip
 	Also      string `json:"also,omitempty"`      // as in [Revoked]
 
-	// Remaining lists, one on each line, the revoked names that are known to still refuse a credential of Client.
-	Remaining string `json:"remaining,omitempty"`
+	// Remaining lists the revoked names that are known to still refuse a credential of Client.
+	Remaining Lines `json:"remaining,omitempty"`
 }
 
 type (

@@ -147,7 +147,7 @@ func TestRevokeSaysWhatANameDoesNotCover(t *testing.T) {
 		code int
 		want string
 	}{
-		{admin.Revoked{Client: "bob", Omitted: "commonName:job nightly"}, 1, "  kuberelay revoke nightly FLAG    # it has commonName:job\n"},
+		{admin.Revoked{Client: "bob", Omitted: admin.Omissions{{Credential: "commonName:job", Client: "nightly"}}}, 1, "  kuberelay revoke nightly FLAG    # it has commonName:job\n"},
 		{admin.Revoked{Client: "uid:1001", UnixUser: "ann"}, 0, "uid:1001 is the Unix user ann.\n"},
 		{admin.Revoked{Client: "uid:1001", UnixUser: "ann", Hosts: current}, 0, "stands for the Unix user ann, whichever uid"},
 		{admin.Revoked{Client: "uid:1001", Hosts: current}, 0, "Every host refuses that number"},

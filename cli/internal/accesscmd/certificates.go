@@ -123,7 +123,7 @@ func writeWorkingAgain(cmd *cobra.Command, c *control.Flags, s command.Streams, 
 	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.State.MayWork() })
 	client := revocable.Name(lifted.Client).Client()
 	again := "again"
-	if lifted.Remaining != "" {
+	if len(lifted.Remaining) > 0 {
 		again = "again if none of those revocations applies"
 	}
 	switch _, err := configfile.CommonNameOf(cfg, client); {

@@ -224,7 +224,7 @@ func liftRevocation(cmd *cobra.Command, c *control.Flags, s command.Streams, cli
 		return err
 	}
 	text := "%s has access again, unless another revocation applies.%s\n"
-	if done.Remaining != "" {
+	if len(done.Remaining) > 0 {
 		text = "%s is no longer revoked by that name.%s\n"
 	}
 	if done.Unchanged {

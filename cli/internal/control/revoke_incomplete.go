@@ -23,21 +23,20 @@ func OmitRevoked(r *admin.Revoked, clients []admin.ClientStatus) {
 	revoked := func(name string) bool {
 		return slices.ContainsFunc(clients, func(c admin.ClientStatus) bool { return c.Revoked && c.Name == name })
 	}
-	for _, names := range []*string{&r.Namesakes, &r.Served, &r.Similar} {
-		*names = strings.Join(slices.DeleteFunc(strings.Split(*names, "\n"), revoked), "\n")
+	r.Namesakes = slices.DeleteFunc(r.Namesakes, revoked)
+	r.Served = slices.DeleteFunc(r.Served, revoked)
+	r.Omitted = slices.DeleteFunc(r.Omitted, func(o admin.Omission) bool { return revoked(o.Client) })
+	if revoked(r.Similar) {
+		r.Similar = ""
 	}
-	r.Omitted = strings.Join(slices.DeleteFunc(strings.Split(r.Omitted, "\n"), func(line string) bool {
-		_, client, _ := strings.Cut(line, " ")
-		return revoked(client)
-	}), "\n")
 }
 
 func servedError(r admin.Revoked) error {
-	if r.Served == "" {
+	if len(r.Served) == 0 {
 		return nil
 	}
 	return fmt.Errorf("the client %s is revoked, but the user of that name is still served as %s: revoke that too, unless it is somebody else",
-		r.Client, message.OneLine(strings.ReplaceAll(r.Served, "\n", ", ")))
+		r.Client, message.OneLine(strings.Join(r.Served, ", ")))
 }
 
 func similarError(r admin.Revoked, flags string) error {
@@ -52,15 +51,14 @@ func similarError(r admin.Revoked, flags string) error {
 // omittedError names the credentials that a removed client has lost to others; nil if there are none. Only the
 // operator knows whether they have changed hands.
 func omittedError(r admin.Revoked, flags string) error {
-	if r.Omitted == "" {
+	if len(r.Omitted) == 0 {
 		return nil
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "some former credentials of %s are still served, because other clients match them now. "+
 		"If that is not what you want, revoke those clients too:", r.Client)
-	for line := range strings.SplitSeq(r.Omitted, "\n") {
-		credential, client, _ := strings.Cut(message.OneLine(line), " ")
-		fmt.Fprintf(&b, "\n  kuberelay revoke %s%s    # it has %s", message.ShellWord(client), flags, credential)
+	for _, o := range r.Omitted {
+		fmt.Fprintf(&b, "\n  kuberelay revoke %s%s    # it has %s", message.ShellWord(message.OneLine(o.Client)), flags, message.OneLine(o.Credential))
 	}
 	return errors.New(b.String())
 }

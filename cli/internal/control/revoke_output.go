@@ -26,12 +26,12 @@ func WriteRevocation(s command.Streams, typed string, done admin.Revoked) error 
 
 // DescribeRemaining gives the command that lifts each revocation that still applies after a lift.
 func DescribeRemaining(l admin.Lifted, flags string) string {
-	if l.Remaining == "" {
+	if len(l.Remaining) == 0 {
 		return ""
 	}
 	var b strings.Builder
 	b.WriteString("Other revocations still refuse some or all of its credentials. If one is no longer needed for anybody, lift it:\n")
-	for name := range strings.SplitSeq(l.Remaining, "\n") {
+	for _, name := range l.Remaining {
 		fmt.Fprintf(&b, "  kuberelay revoke %s --lift%s\n", message.ShellWord(message.OneLine(name)), flags)
 	}
 	return b.String()
@@ -104,12 +104,12 @@ func DescribeEndedSessions(r admin.Revoked) string {
 
 // DescribeNamesakes gives the command that revokes each namesake of a revoked client.
 func DescribeNamesakes(r admin.Revoked, flags string) string {
-	if r.Namesakes == "" {
+	if len(r.Namesakes) == 0 {
 		return ""
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "The user name %s is still served through other clients. If that is the same user, also run:\n", r.Client)
-	for name := range strings.SplitSeq(r.Namesakes, "\n") {
+	for _, name := range r.Namesakes {
 		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(message.OneLine(name)), flags)
 	}
 	return b.String()

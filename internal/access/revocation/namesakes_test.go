@@ -37,14 +37,14 @@ func TestWhomTheNameOfAClientRevokes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newService(t, c.clients...)
 			done, err := s.Order(t.Context(), admin.RevokeOrder{Client: "ann"})
-			if err != nil || done.Client != "ann" || done.Also != c.also || done.Namesakes != c.namesakes {
+			if err != nil || done.Client != "ann" || done.Also != c.also || strings.Join(done.Namesakes, "\n") != c.namesakes {
 				t.Errorf("%+v, %v, want also %q, and the namesakes %q", done, err, c.also, c.namesakes)
 			}
 			if got, want := s.revokedNames(), strings.TrimSuffix("ann, "+c.also, ", "); got != want {
 				t.Errorf("revoked are %q, want %q", got, want)
 			}
 			done, err = s.Order(t.Context(), admin.RevokeOrder{Client: "ann", Lift: true, Record: permitted})
-			if err != nil || done.Also != c.also || done.Namesakes != "" || s.revokedNames() != "" {
+			if err != nil || done.Also != c.also || len(done.Namesakes) > 0 || s.revokedNames() != "" {
 				t.Errorf("the lift: %+v, %v, and revoked are %q", done, err, s.revokedNames())
 			}
 		})
@@ -121,7 +121,7 @@ func TestALiftNamesTheRevocationsThatRemain(t *testing.T) {
 	}
 	for _, unchanged := range []bool{false, true} {
 		done, err := s.Order(t.Context(), admin.RevokeOrder{Client: "ann", Lift: true, Record: permitted})
-		if err != nil || done.Unchanged != unchanged || done.Remaining != subject || !s.refuses(subject) {
+		if err != nil || done.Unchanged != unchanged || !slices.Equal(done.Remaining, []string{subject}) || !s.refuses(subject) {
 			t.Errorf("%+v, %v, want %s to remain", done, err, subject)
 		}
 	}

@@ -1,6 +1,7 @@
 package revocation
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,21 +36,20 @@ func (s *Service) reload(t *testing.T, clients string) {
 }
 
 func TestWhatTheRevocationOfARemovedClientRecords(t *testing.T) {
-	const (
-		both    = "commonName:laptop commonName:job"
-		omitted = "commonName:job nightly"
-	)
+	const both = "commonName:laptop commonName:job"
+	omitted := admin.Omissions{{Credential: "commonName:job", Client: "nightly"}}
 	for name, c := range map[string]struct {
-		reloads           []string
-		recorded, omitted string
+		reloads  []string
+		recorded string
+		omitted  admin.Omissions
 	}{
-		"it was deleted":                     {[]string{"eve=eve"}, both, ""},
+		"it was deleted":                     {[]string{"eve=eve"}, both, nil},
 		"its job got a client in that edit":  {[]string{"nightly=job"}, "commonName:laptop", omitted},
 		"its job got a client later":         {[]string{"eve=eve", "nightly=job"}, "commonName:laptop", omitted},
-		"the job's client was deleted too":   {[]string{"nightly=job", "eve=eve"}, both, ""},
-		"it was renamed":                     {[]string{"robert=laptop,job,more"}, both, ""},
-		"it was renamed in two edits":        {[]string{"eve=eve", "robert=laptop,job"}, both, ""},
-		"it was renamed, and then shortened": {[]string{"robert=laptop,job", "robert=job"}, both, ""},
+		"the job's client was deleted too":   {[]string{"nightly=job", "eve=eve"}, both, nil},
+		"it was renamed":                     {[]string{"robert=laptop,job,more"}, both, nil},
+		"it was renamed in two edits":        {[]string{"eve=eve", "robert=laptop,job"}, both, nil},
+		"it was renamed, and then shortened": {[]string{"robert=laptop,job", "robert=job"}, both, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newService(t)
@@ -58,7 +58,7 @@ func TestWhatTheRevocationOfARemovedClientRecords(t *testing.T) {
 				s.reload(t, clients)
 			}
 			done, err := s.Order(t.Context(), admin.RevokeOrder{Client: "bob"})
-			if recorded := s.o.Store.RecordOf("bob").Text(); err != nil || recorded != c.recorded || done.Omitted != c.omitted {
+			if recorded := s.o.Store.RecordOf("bob").Text(); err != nil || recorded != c.recorded || !slices.Equal(done.Omitted, c.omitted) {
 				t.Errorf("recorded %q, omitted %q, error %v", recorded, done.Omitted, err)
 			}
 		})
@@ -82,7 +82,7 @@ func TestACredentialThatWasRecordedBeforeItMovedStaysRecorded(t *testing.T) {
 	for _, clients := range []string{"bob=laptop,job", "nightly=job"} {
 		s.reload(t, clients)
 		done, err := s.Order(t.Context(), admin.RevokeOrder{Client: "bob"})
-		if recorded := s.o.Store.RecordOf("bob").Text(); err != nil || !strings.Contains(recorded, "commonName:job") || done.Omitted != "" {
+		if recorded := s.o.Store.RecordOf("bob").Text(); err != nil || !strings.Contains(recorded, "commonName:job") || len(done.Omitted) > 0 {
 			t.Errorf("with %s: recorded %q, omitted %q, error %v", clients, recorded, done.Omitted, err)
 		}
 	}

@@ -79,7 +79,7 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	}
 	done.Also = strings.Join(names[1:], ", ")
 	if o.Lift && err == nil {
-		done.Remaining = strings.Join(s.remaining(ctx, names, records), "\n")
+		done.Remaining = s.remaining(ctx, names, records)
 	}
 	if !o.Lift {
 		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
@@ -89,9 +89,8 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 		done.UnixUser = strings.Join(revocable.Accounts(s.o.Store.RecordOf(typed)), ", ")
 	}
 	if client != nil && !o.Lift {
-		namesakes := resolver.namesakes(client)
-		done.Namesakes = strings.Join(namesakes, "\n")
-		done.Served = strings.Join(slices.DeleteFunc(namesakes, s.mayNotExist), "\n")
+		done.Namesakes = resolver.namesakes(client)
+		done.Served = slices.DeleteFunc(slices.Clone(done.Namesakes), s.mayNotExist)
 	}
 	if doubt := resolver.unverified(names); doubt != nil && err == nil && !o.Lift && done.Unseen && done.Similar == "" {
 		err = &admin.InvalidError{Err: doubt}
@@ -205,9 +204,9 @@ func (s *Service) check(ctx context.Context, o admin.RevokeOrder) error {
 }
 
 // revoke stores and applies the revocation of a resolved name. omitted is as in [admin.Revoked].
-func (s *Service) revoke(ctx context.Context, o admin.RevokeOrder, may permit) (effect decision.Effect, omitted string, err error) {
+func (s *Service) revoke(ctx context.Context, o admin.RevokeOrder, may permit) (effect decision.Effect, omitted admin.Omissions, err error) {
 	if err := s.check(ctx, o); err != nil {
-		return effect, "", err
+		return effect, nil, err
 	}
 	ctx = context.WithoutCancel(ctx) // an operator who loses the connection still wants the revocation
 	owner := s.ownerOf(ctx, o)
@@ -229,11 +228,10 @@ func (s *Service) revoke(ctx context.Context, o admin.RevokeOrder, may permit) (
 	return effect, omitted, err
 }
 
-func listOmitted(owners map[revocable.Entry]string) string {
-	var lines []string
+func listOmitted(owners map[revocable.Entry]string) (all admin.Omissions) {
 	for entry, client := range owners {
-		lines = append(lines, entry.String()+" "+client)
+		all = append(all, admin.Omission{Credential: entry.String(), Client: client})
 	}
-	slices.Sort(lines)
-	return strings.Join(lines, "\n")
+	slices.SortFunc(all, func(a, b admin.Omission) int { return cmp.Compare(a.Credential, b.Credential) })
+	return all
 }

@@ -93,13 +93,6 @@ func (c *Client) Reload(ctx context.Context, force bool) (result Reloaded, err e
 	return result, err
 }
 
-// Compare returns whose permissions would change with the content of a configuration file.
-func (c *Client) Compare(ctx context.Context, file []byte) (changes []string, err error) {
-	var result Reloaded
-	err = c.do(ctx, http.MethodPost, "/control/v1/compare", compareRequest{string(file)}, &result)
-	return result.Changed, err
-}
-
 // Drain takes an upstream of a cluster out of service.
 func (c *Client) Drain(ctx context.Context, cluster, upstream string) (DrainEffect, error) {
 	var result drainResponse

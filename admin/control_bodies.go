@@ -46,4 +46,6 @@ func (r drainRequest) fields() []zap.Field {
 
 func (r levelRequest) fields() []zap.Field { return []zap.Field{zap.String("level", r.Level)} }
 
+func (a compareResponse) outcome() []zap.Field { return []zap.Field{zap.Strings("changed", a.Changed)} }
+
 func (a Reloaded) outcome() []zap.Field { return []zap.Field{zap.Strings("changed", a.Changed)} }

@@ -192,11 +192,11 @@ func (c *Control) reload(ctx context.Context, r reloadRequest) (any, error) {
 }
 
 func (c *Control) compare(_ context.Context, r compareRequest) (any, error) {
-	changes, err := c.options.Operations.Compare(r.File)
+	preview, err := c.options.Operations.Compare(r.File)
 	if err != nil {
 		return nil, &InvalidError{err}
 	}
-	return Reloaded{Changed: append([]string{}, changes...)}, nil
+	return compareResponse{Changed: append([]string{}, preview.Lines()...), Preview: &preview}, nil
 }
 
 func (c *Control) drain(on bool) func(context.Context, drainRequest) (any, error) {

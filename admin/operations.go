@@ -24,9 +24,9 @@ type Operations struct {
 	// LastChange returns the latest reload that has changed something, whatever caused it.
 	LastChange func() Change
 
-	// Compare returns whose permissions would change, one line each, if a configuration file had this
+	// Compare returns what a reload would do if a configuration file had this
 	// content. Every error results in 422, like those of Reload.
-	Compare func(file string) (changes []string, err error)
+	Compare func(file string) (Preview, error)
 
 	// Drain takes an upstream out of service (on), or puts it back. It is not
 	// an error if that was already done.

@@ -45,10 +45,9 @@ type PeerStatus struct {
 	// Services are the advertiseURLs of its listeners, by name; absent for this instance.
 	Services map[string]string `json:"services,omitempty"`
 
-	// Peers of v0.2.0 and earlier lack the following.
-
 	ConfigDiffersIn []string  `json:"configDiffersIn,omitempty"` // the sections in which its configuration differs from this instance's, and "cluster NAME" if it serves another cluster under that name
 	ConfigChangedAt time.Time `json:"configChangedAt,omitzero"`  // when its configuration last changed
+	OtherClusters   []string  `json:"otherClusters,omitempty"`   // the names under which it serves other clusters than this instance
 }
 
 // ClockDifference describes ClockOffsetSeconds, as in "10m0s behind".

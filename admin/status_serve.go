@@ -58,6 +58,11 @@ type ReloadStatus struct {
 	NeedsRestart *bool `json:"needsRestart,omitempty"`
 }
 
+// OnlyByRestart reports whether the reload was rejected because only a restart applies the file. r may be nil.
+func (r *ReloadStatus) OnlyByRestart() bool {
+	return r != nil && r.NeedsRestart != nil && *r.NeedsRestart
+}
+
 // ClientStatus is one configured client.
 type ClientStatus struct {
 	Name         string    `json:"name"`

@@ -34,11 +34,11 @@ func newOperated(t *testing.T, status admin.Status, err error, edits ...func(*ad
 				o.done <- "reload"
 				return []string{"client bob added", "listener team changed"}, err
 			},
-			Compare: func(file string) ([]string, error) {
+			Compare: func(file string) (admin.Preview, error) {
 				if strings.Contains(file, "uid: 1002") {
-					return nil, err
+					return admin.Preview{}, err
 				}
-				return []string{"bob: may now use cluster prod (policy p)"}, err
+				return admin.Preview{Permissions: []string{"bob: may now use cluster prod (policy p)"}}, err
 			},
 			Drain: func(cluster, upstream string, on bool) (admin.DrainEffect, error) {
 				o.done <- fmt.Sprintf("drain %s %s %v", cluster, upstream, on)

@@ -31,7 +31,8 @@ func TestOperatorsLearnWhoseRightsChange(t *testing.T) {
 policies: [{name: read-only, rules: [{verbs: [get], nonResourceURLs: [/version]}]}],
 clients: [{name: zoe, match: [{uid: 1}], grants: [{cluster: test, credential: broker, policy: read-only, impersonate: {user: zoe}}]}],
 listeners: [{name: l, address: "unix:///s", mode: shared, cluster: test, identify: [uid]}]}`
-	changes, err := control.Compare(t.Context(), []byte(file))
+	preview, err := control.Compare(t.Context(), []byte(file))
+	changes := preview.Permissions
 	if err != nil || !slices.Contains(changes, "zoe: may now use cluster test (policy read-only)") || !slices.Contains(changes, "alice, bob, carol, dave, local: may no longer use cluster test") {
 		t.Errorf("a comparison says %q, %v", changes, err)
 	}

@@ -220,10 +220,10 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 	r.retire(old, next)
 	r.contexts.saveNow()
 	r.clients.key.SaveAs(r.options.signingKeyFile(cfg), r.log)
-	changed := slices.Concat(next.changed, next.files.Since(old.files), plan.Changes, plan.Effects)
+	changed := slices.Concat(next.changed, next.files.Since(old.files), plan.Changes, plan.Effects.Lines())
 	if len(changed) > 0 {
 		state := *r.state.Load()
-		state.change = admin.Change{At: time.Now().UTC(), Changed: slices.Clone(changed)}
+		state.change = admin.Change{At: time.Now().UTC(), Changed: slices.Clone(changed), AddsClient: new(plan.AddsClient)}
 		r.state.Store(&state)
 	}
 	return append(changed, plan.WaitingLines()...), nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/frontend"
@@ -12,13 +13,13 @@ import (
 )
 
 // compare is the dry run of a reload. file is the content of the new configuration file.
-func (r *reloader) compare(file string) ([]string, error) {
+func (r *reloader) compare(file string) (admin.Preview, error) {
 	if r.options.Load == nil {
-		return nil, errNoFile
+		return admin.Preview{}, errNoFile
 	}
 	next, err := config.Parse([]byte(file), r.options.ConfigFile) // the path is needed to find the hostFile
 	if err != nil {
-		return nil, withoutHostFileContent(err, r.options.ConfigFile)
+		return admin.Preview{}, withoutHostFileContent(err, r.options.ConfigFile)
 	}
 	if next.StateFile == "" && r.initial.StateFile == decision.SystemdStateFile() { // Load adds this default
 		next.StateFile = r.initial.StateFile

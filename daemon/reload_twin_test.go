@@ -132,11 +132,11 @@ func (w *twin) preview(text string) []string {
 	w.T.Helper()
 	control := admin.NewClient(w.expand("$OWN/s"))
 	defer control.Close()
-	lines, err := control.Compare(w.T.Context(), []byte(w.expand(text)))
+	preview, err := control.Compare(w.T.Context(), []byte(w.expand(text)))
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	return lines
+	return preview.Lines()
 }
 
 func (w *twin) awaitServers() {

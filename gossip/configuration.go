@@ -78,16 +78,24 @@ func (m *Mesh) configurationOf(node string) Configuration {
 }
 
 // Differing returns the sorted names of the sections that both configurations have, with
-// different hashes, and then "cluster NAME" for each name under which they have different clusters. That form
-// reaches the status, where configdiff.OtherClusters parses it.
+// different hashes, and then "cluster NAME" for each of [Configuration.OtherClusters].
 func (c Configuration) Differing(other Configuration) []string {
-	return append(differingKeys("", c.Sections, other.Sections), differingKeys("cluster ", c.Clusters, other.Clusters)...)
+	parts := differingKeys(c.Sections, other.Sections)
+	for _, name := range c.OtherClusters(other) {
+		parts = append(parts, "cluster "+name)
+	}
+	return parts
 }
 
-func differingKeys(prefix string, own, other map[string]string) (names []string) {
+// OtherClusters returns the sorted names under which two configurations have different clusters.
+func (c Configuration) OtherClusters(other Configuration) []string {
+	return differingKeys(c.Clusters, other.Clusters)
+}
+
+func differingKeys(own, other map[string]string) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		if hash, ok := other[name]; ok && hash != own[name] {
-			names = append(names, prefix+name)
+			names = append(names, name)
 		}
 	}
 	return names

@@ -96,6 +96,7 @@ func (m *Mesh) compareConfigurations(peers []admin.PeerStatus) {
 	for i := range peers {
 		theirs := m.gossip.ConfigurationOf(peers[i].Name)
 		peers[i].ConfigDiffersIn = own.Differing(theirs)
+		peers[i].OtherClusters = own.OtherClusters(theirs)
 		peers[i].ConfigChangedAt = theirs.Changed
 	}
 }

@@ -7,9 +7,6 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/cli/internal/command"
-	"github.com/kuberelay/kuberelay/cli/internal/configfile"
-	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -26,7 +23,7 @@ func ReloadIfRunning(ctx context.Context, s command.Streams, file string) error 
 	switch _, err := client.Reload(ctx, false); {
 	case errors.Is(err, admin.ErrNotRunning):
 		return nil
-	case err != nil && configdiff.NeedsRestart(err.Error()):
+	case err != nil && needsRestart(ctx, client):
 		return fmt.Errorf("the files are written, but the running kuberelay does not use them yet: %w", err)
 	case err != nil:
 		return fmt.Errorf("the files are written, but the running kuberelay does not use them yet: %w\nCorrect that, and run kuberelay reload%s",
@@ -42,4 +39,10 @@ func ReloadIfRunning(ctx context.Context, s command.Streams, file string) error 
 			message.OneLine(strings.Join(status.Config.NeedRestart, ", ")), configfile.RestartCommand(file))
 	}
 	return nil
+}
+
+// needsRestart reports whether only a restart applies the file that the process has just rejected.
+func needsRestart(ctx context.Context, client *admin.Client) bool {
+	status, err := client.Status(ctx)
+	return err == nil && status.Config != nil && status.Config.LastReload.OnlyByRestart()
 }

@@ -53,7 +53,7 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 					return err
 				}
 				text := reloadText(done.Changed, done.Last, time.Now())
-				if slices.ContainsFunc(slices.Concat(done.Changed, done.Last.Changed), configdiff.AddsClient) {
+				if done.AddsClient() {
 					text += "\n" + rolesHint
 				}
 				_, err = fmt.Fprintln(s.Out, text)

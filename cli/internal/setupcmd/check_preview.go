@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/cli/internal/command"
-	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -18,32 +16,31 @@ func compare(ctx context.Context, s command.Streams, client *admin.Client, file 
 	if err != nil {
 		return err
 	}
-	changes, err := client.Compare(ctx, content)
+	preview, err := client.Compare(ctx, content)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(s.Out, comparisonText("A reload", changes))
+	_, err = fmt.Fprintln(s.Out, comparisonText("A reload", preview))
 	return err
 }
 
-// comparisonText arranges the lines of [configdiff.Plan.Preview]. subject is what makes the changes.
-func comparisonText(subject string, changes []string) string {
+// comparisonText formats a preview. subject is what makes the changes.
+func comparisonText(subject string, p admin.Preview) string {
+	if p.Rejection != "" {
+		return "A reload would be rejected, and apply none of the changes:\n  " + p.Rejection
+	}
 	var permissions, access, remarks string
-	for _, change := range changes {
-		switch {
-		case strings.HasPrefix(change, configdiff.AboutRejection):
-			return "A reload would be rejected, and apply none of the changes:\n  " +
-				strings.TrimPrefix(change, configdiff.AboutRejection)
-		case strings.HasPrefix(change, configdiff.AboutAccess):
-			access += "\n  " + message.OneLine(strings.TrimPrefix(change, configdiff.AboutAccess))
-		case strings.HasPrefix(change, configdiff.AboutWaiting):
-			remarks += "\nThese fields take effect only at the next restart: " +
-				strings.TrimPrefix(change, configdiff.AboutWaiting)
-		case strings.HasPrefix(change, configdiff.AboutRecordings):
-			remarks += "\nAfter a reload, " + change + "."
-		default:
-			permissions += "\n  " + message.OneLine(change) // names in rules may have any character
-		}
+	for _, change := range p.Permissions {
+		permissions += "\n  " + message.OneLine(change) // names in rules may have any character
+	}
+	for _, setting := range p.Access {
+		access += "\n  " + message.OneLine(setting)
+	}
+	for _, effect := range p.Recordings {
+		remarks += "\nAfter a reload, " + effect + "."
+	}
+	if len(p.Waiting) > 0 {
+		remarks += "\nThese fields take effect only at the next restart: " + strings.Join(p.Waiting, ", ")
 	}
 	var lists []string
 	if permissions != "" {

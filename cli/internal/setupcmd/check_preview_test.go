@@ -2,20 +2,21 @@ package setupcmd
 
 import (
 	"testing"
+
+	"github.com/kuberelay/kuberelay/admin"
 )
 
-// The lines are spelled out, because the running process may be of another release.
 func TestThePreviewSortsTheLinesOfAPlan(t *testing.T) {
 	t.Parallel()
-	for want, lines := range map[string][]string{
-		"A reload changes settings that can affect access:\n  client ops (match)": {"access may change: client ops (match)"},
+	for want, preview := range map[string]admin.Preview{
+		"A reload changes settings that can affect access:\n  client ops (match)": {Access: []string{"client ops (match)"}},
 		"A reload changes permissions:\n  bob: may now use cluster a\nA reload changes settings that can affect access:\n  issuer corp (url)": {
-			"bob: may now use cluster a", "access may change: issuer corp (url)",
+			Permissions: []string{"bob: may now use cluster a"}, Access: []string{"issuer corp (url)"},
 		},
-		"A reload changes nobody's permissions.\nThese fields take effect only at the next restart: stateFile": {"waiting for a restart: stateFile"},
-		"A reload would be rejected, and apply none of the changes:\n  why":                                    {"the whole reload would be rejected: why"},
+		"A reload changes nobody's permissions.\nThese fields take effect only at the next restart: stateFile": {Waiting: []string{"stateFile"}},
+		"A reload would be rejected, and apply none of the changes:\n  why":                                    {Rejection: "why"},
 	} {
-		if got := comparisonText("A reload", lines); got != want {
+		if got := comparisonText("A reload", preview); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -17,11 +18,18 @@ var entryKinds = map[string]string{
 
 // Effects describes the changes to permissions, access and stored recordings between two configurations. Unlike
 // [Plan.Effects], which is logged, it shortens no list of clients or approvers.
-func Effects(old, next *config.Configuration) []string {
-	return slices.Concat(rightsNaming(math.MaxInt, old, next), accessEdits(math.MaxInt, old, next))
+func Effects(old, next *config.Configuration) admin.Preview { return effects(math.MaxInt, old, next) }
+
+// effects is [Effects] with a limit for the names in one line.
+func effects(most int, old, next *config.Configuration) admin.Preview {
+	return admin.Preview{
+		Permissions: permissionChanges(most, old, next),
+		Recordings:  earlierRecordings(old, next),
+		Access:      accessEdits(most, old, next),
+	}
 }
 
-// accessEdits names each changed field that can change access, unless [Rights] says what the change does.
+// accessEdits names each changed field that can change access, unless [permissionChanges] says what the change does.
 // Entries with the same change share a line, which names at most the given number of them.
 func accessEdits(most int, old, next *config.Configuration) (lines []string) {
 	type change struct{ section, what string }
@@ -55,10 +63,10 @@ func accessLine(most int, section string, names []string, what string) string {
 	if len(names) == 1 {
 		kind = entryKinds[section]
 	}
-	return AboutAccess + kind + " " + message.ListFirst(most, names) + " (" + what + ")"
+	return kind + " " + message.ListFirst(most, names) + " (" + what + ")"
 }
 
-// describedByRights returns a function that reports whether [Rights] has a sentence about an edit.
+// describedByRights returns a function that reports whether [permissionChanges] has a sentence about an edit.
 func describedByRights(old, next *config.Configuration) func(edit) bool {
 	of := newComparison(old, next)
 	before := byName(old.Clients, clientName)

@@ -44,12 +44,6 @@ func changedParts(old, next *config.Configuration) []string {
 	return found
 }
 
-// AddsClient reports whether a line of [Plan.Changes] announces a new client. The line reaches kuberelay reload
-// as text, possibly from another release. TestAddsClientRecognizesTheReleasedLine pins both sides.
-func AddsClient(change string) bool {
-	return strings.HasPrefix(change, "client ") && strings.HasSuffix(change, " added")
-}
-
 // maxNamed is how many changed entries of one kind are listed; the rest are only counted.
 const maxNamed = 20
 
@@ -70,7 +64,7 @@ func compare[T any](kind string, old, next []T, name func(*T) string) []string {
 		n := name(&next[i])
 		switch o := before[n]; {
 		case o == nil:
-			found = append(found, kind+" "+n+" added") // do not reword: see [AddsClient]
+			found = append(found, kind+" "+n+" added")
 		case !reflect.DeepEqual(*o, next[i]):
 			found = append(found, kind+" "+n+" changed")
 		}

@@ -1,7 +1,6 @@
 package configdiff
 
 import (
-	"maps"
 	"slices"
 	"testing"
 
@@ -57,16 +56,15 @@ func TestFieldsThatNeedARestart(t *testing.T) {
 	}
 }
 
-func TestAddsClientRecognizesTheReleasedLine(t *testing.T) {
-	before := &config.Configuration{Clients: []config.Client{{Name: "ann"}}}
-	after := &config.Configuration{Clients: []config.Client{{Name: "bob"}}, Listeners: []config.Listener{{Name: "client"}}}
-	got := map[string]bool{}
-	for _, line := range changedParts(before, after) {
-		got[line] = AddsClient(line)
+func TestAPlanSaysWhetherItAddsAClient(t *testing.T) {
+	ann := &config.Configuration{Clients: []config.Client{{Name: "ann"}}}
+	bob := &config.Configuration{Clients: []config.Client{{Name: "bob"}}}
+	nobody := &config.Configuration{Listeners: []config.Listener{{Name: "client"}}}
+	if plan := planOf(ann, bob); !plan.AddsClient || !slices.Contains(plan.Changes, "client bob added") {
+		t.Errorf("bob replaces ann: %+v", plan)
 	}
-	want := map[string]bool{"client bob added": true, "client ann removed": false, "listener client added": false}
-	if !maps.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+	if plan := planOf(ann, nobody); plan.AddsClient {
+		t.Errorf("a listener replaces ann: %+v", plan)
 	}
 }
 

@@ -20,7 +20,7 @@ func TestTheNamespacesOfAPolicyAreListedOnceForAllClients(t *testing.T) {
 		}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		Rights(c, c)
+		sentencesAbout(c, c)
 		runtime.ReadMemStats(&after)
 		return after.TotalAlloc - before.TotalAlloc
 	}

@@ -84,9 +84,11 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 func OtherCAs(p admin.PeerStatus) bool { return slices.Contains(p.ConfigDiffersIn, caSection) }
 
 // OtherClusters returns the cluster names that refer to different clusters on a peer and on this host.
-// The status, possibly of another release, lists them as "cluster NAME". TestOtherClustersReadsTheReleasedForm
-// pins both sides.
 func OtherClusters(p admin.PeerStatus) (names []string) {
+	if len(p.OtherClusters) > 0 {
+		return p.OtherClusters
+	}
+	// A process of v0.15.0 has them only among the sections.
 	for _, part := range p.ConfigDiffersIn {
 		if name, is := strings.CutPrefix(part, "cluster "); is {
 			names = append(names, name)

@@ -53,15 +53,17 @@ func TestDifferencesBetweenHosts(t *testing.T) {
 	}
 }
 
-func TestOtherClustersReadsTheReleasedForm(t *testing.T) {
+func TestOtherClustersAreFoundInTheStatusOfEitherRelease(t *testing.T) {
 	hashed := func(hash string) gossip.Configuration {
 		return gossip.Configuration{Sections: map[string]string{"clusters": hash}, Clusters: map[string]string{"prod": hash}}
 	}
 	parts := hashed("1").Differing(hashed("2"))
-	if released := []string{"clusters", "cluster prod"}; !slices.Equal(parts, released) {
-		t.Errorf("the status has %q, want %q", parts, released)
+	if want := []string{"clusters", "cluster prod"}; !slices.Equal(parts, want) {
+		t.Errorf("the status has %q, want %q", parts, want)
 	}
-	if got := OtherClusters(admin.PeerStatus{ConfigDiffersIn: parts}); !slices.Equal(got, []string{"prod"}) {
-		t.Errorf("got %q, want prod", got)
+	for _, p := range []admin.PeerStatus{{ConfigDiffersIn: parts}, {OtherClusters: hashed("1").OtherClusters(hashed("2"))}} {
+		if got := OtherClusters(p); !slices.Equal(got, []string{"prod"}) {
+			t.Errorf("%+v: got %q, want prod", p, got)
+		}
 	}
 }

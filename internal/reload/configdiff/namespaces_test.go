@@ -17,7 +17,7 @@ func TestAReloadComparesPatternsAndListsOfNamespaces(t *testing.T) {
 		}
 	}
 	narrow, wide := with("", "team-a-web"), with(config.ListNamespacesAllowed, "team-a-*")
-	for may, got := range map[string][]string{"may now": Rights(narrow, wide), "may no longer": Rights(wide, narrow)} {
+	for may, got := range map[string][]string{"may now": sentencesAbout(narrow, wide), "may no longer": sentencesAbout(wide, narrow)} {
 		want := []string{
 			"alice: " + may + " get pods in namespace team-a-* at cluster prod (rules[0] of policy team)",
 			"alice: " + may + " list the namespaces team-a-* at cluster prod (listNamespaces)",

@@ -14,15 +14,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// Rights describes whose permissions differ between two configurations. Clients with the same change share a
-// sentence. A client's effective permissions also depend on the cluster's RBAC. The last sentences describe
-// changes to recordings: see [AboutRecordings].
-func Rights(old, next *config.Configuration) []string {
-	return rightsNaming(message.MaxListed, old, next)
-}
-
-// rightsNaming is [Rights] with a limit for the clients and approvers that one sentence names.
-func rightsNaming(most int, old, next *config.Configuration) (sentences []string) {
+// permissionChanges describes whose permissions differ between two configurations. Clients with the same change share
+// a sentence, which names at most the given number of clients and approvers. A client's effective permissions also
+// depend on the cluster's RBAC.
+func permissionChanges(most int, old, next *config.Configuration) (sentences []string) {
 	of := newComparison(old, next)
 	of.mostNames = most
 	clients := byName(old.Clients, clientName)
@@ -57,7 +52,7 @@ func rightsNaming(most int, old, next *config.Configuration) (sentences []string
 		}
 	}
 	// Only the removed permissions are shortened. New permissions are always listed in full.
-	return slices.Concat(sentences, shorten(less, "permissions that are gone"), earlierRecordings(old, next))
+	return slices.Concat(sentences, shorten(less, "permissions that are gone"))
 }
 
 const (

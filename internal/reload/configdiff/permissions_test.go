@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func TestAReloadSaysWhoseRightsChange(t *testing.T) {
@@ -84,7 +85,7 @@ func TestAReloadSaysWhoseRightsChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			next := base()
 			c.change(next)
-			if diff := cmp.Diff(c.want, Rights(base(), next)); diff != "" {
+			if diff := cmp.Diff(c.want, sentencesAbout(base(), next)); diff != "" {
 				t.Errorf("(-want +got)\n%s", diff)
 			}
 		})
@@ -93,10 +94,10 @@ func TestAReloadSaysWhoseRightsChange(t *testing.T) {
 	for i := range 30 {
 		many.Clients = append(many.Clients, config.Client{Name: fmt.Sprint("c", i), Grants: []config.Grant{{Cluster: fmt.Sprint("c", i), Policy: "view"}}})
 	}
-	if got := Rights(base(), many); len(got) != 30 {
+	if got := sentencesAbout(base(), many); len(got) != 30 {
 		t.Errorf("of 30 new rights, these are named: %q", got)
 	}
-	if got := Rights(many, base()); len(got) != maxNamed+1 || got[maxNamed] != "and 10 more permissions that are gone" {
+	if got := sentencesAbout(many, base()); len(got) != maxNamed+1 || got[maxNamed] != "and 10 more permissions that are gone" {
 		t.Errorf("of many rights that are gone, these are named: %q", got)
 	}
 }
@@ -115,7 +116,7 @@ func TestNoNewRightIsLeftOut(t *testing.T) {
 	if diff := cmp.Diff([]string{
 		"bot: may now get, list, watch, create secrets at cluster prod (rules[0] of policy read-only)",
 		"bot: may now create pods, services at cluster prod (rules[0] of policy read-only)",
-	}, Rights(before, after)); diff != "" {
+	}, sentencesAbout(before, after)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 	var rules []policy.Rule
@@ -124,10 +125,10 @@ func TestNoNewRightIsLeftOut(t *testing.T) {
 	}
 	rules[11].Resources = []string{"secrets"}
 	some := with(policy.Rule{Verbs: []string{"get"}, APIGroups: []string{""}, Resources: []string{"pods"}})
-	if got := Rights(some, with(rules...)); len(got) != 13 {
+	if got := sentencesAbout(some, with(rules...)); len(got) != 13 {
 		t.Errorf("of 12 rules that are new and one that is gone, these are named: %q", got)
 	}
-	got := Rights(with(rules...), some)
+	got := sentencesAbout(with(rules...), some)
 	if len(got) != 12 || !strings.Contains(got[1], "may no longer get secrets") || got[11] != "bot: may no longer do 2 other things at cluster prod (policy read-only)" {
 		t.Errorf("of 12 rules that are gone, these are named: %q", got)
 	}
@@ -156,8 +157,13 @@ func TestListenersThatIdentifyNobodyGiveRights(t *testing.T) {
 		"it stays single":       {with(config.Single, "prod"), with(config.Single, "prod"), nil},
 		"it has another filter": {with(config.Single, "prod"), unfiltered, []string{"anyone who reaches 10.0.0.1:6443: may" + act + ", with another filter"}},
 	} {
-		if diff := cmp.Diff(c.want, Rights(c.old, c.next)); diff != "" {
+		if diff := cmp.Diff(c.want, sentencesAbout(c.old, c.next)); diff != "" {
 			t.Errorf("%s: want -, got +:\n%s", name, diff)
 		}
 	}
+}
+
+// sentencesAbout returns what a reload logs about permissions and stored recordings.
+func sentencesAbout(old, next *config.Configuration) []string {
+	return slices.Concat(permissionChanges(message.MaxListed, old, next), earlierRecordings(old, next))
 }

@@ -7,17 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/text/message"
-)
-
-// The prefixes of those lines of a [Plan] that are not about a client's permissions. The lines reach kuberelay
-// check as text, possibly from another release, so do not reword them.
-const (
-	AboutAccess    = "access may change: "
-	AboutWaiting   = "waiting for a restart: "
-	AboutRejection = "the whole reload would be rejected: "
 )
 
 // Running describes the process that is to be reloaded.
@@ -37,8 +30,10 @@ type Plan struct {
 	Rejection error
 	// Changes names the parts that differ: see [changedParts].
 	Changes []string
+	// AddsClient is true if a client is new.
+	AddsClient bool
 	// Effects describes the changes to permissions, access and stored recordings.
-	Effects []string
+	Effects admin.Preview
 	// Waiting lists the fields that take effect at the next restart, including those of earlier reloads.
 	Waiting []string
 }
@@ -49,36 +44,28 @@ func NewPlan(r Running, next *config.Configuration) Plan {
 		return Plan{Rejection: err}
 	}
 	return Plan{
-		Changes: changedParts(r.Config, next),
-		Effects: slices.Concat(Rights(r.Config, next), accessEdits(message.MaxListed, r.Config, next)),
-		Waiting: fieldsWith(waits, editsOf(r.Started, next)),
+		Changes:    changedParts(r.Config, next),
+		AddsClient: len(gone(next.Clients, r.Config.Clients, clientName)) > 0,
+		Effects:    effects(message.MaxListed, r.Config, next),
+		Waiting:    fieldsWith(waits, editsOf(r.Started, next)),
 	}
 }
 
-// Preview returns the lines of a dry run.
-func (p Plan) Preview() []string {
+// Preview returns the result of a dry run.
+func (p Plan) Preview() admin.Preview {
 	if p.Rejection != nil {
-		return []string{AboutRejection + p.Rejection.Error()}
+		return admin.Preview{Rejection: p.Rejection.Error()}
 	}
-	return slices.Concat(p.Effects, p.WaitingLines())
+	preview := p.Effects
+	preview.Waiting = p.Waiting
+	return preview
 }
 
 // WaitingLines returns a line that names the fields that wait for a restart, if there are any.
-func (p Plan) WaitingLines() []string {
-	if len(p.Waiting) == 0 {
-		return nil
-	}
-	return []string{AboutWaiting + strings.Join(p.Waiting, ", ")}
-}
+func (p Plan) WaitingLines() []string { return admin.Preview{Waiting: p.Waiting}.Lines() }
 
-// ErrNeedsRestart ends the error of a reload that only a restart can replace. The error reaches commands as text,
-// possibly from another release, so do not reword it.
+// ErrNeedsRestart ends the error of a reload that only a restart can replace.
 var ErrNeedsRestart = errors.New("restart kuberelay, or undo that change")
-
-// NeedsRestart reports whether the error of another process's reload is [ErrNeedsRestart].
-func NeedsRestart(reloadError string) bool {
-	return strings.Contains(reloadError, ErrNeedsRestart.Error())
-}
 
 // rejection returns an error if a gossip section cannot replace the running one. Writing out the default label
 // or node name is no change.

@@ -112,24 +112,26 @@ func parsed(t *testing.T, file string) *config.Configuration {
 
 func TestThePreviewOfAnEdit(t *testing.T) {
 	const remedy = ": restart kuberelay, or undo that change"
-	rejects := func(field string) string { return AboutRejection + "a reload cannot change " + field + remedy }
+	rejects := func(field string) string {
+		return "the whole reload would be rejected: a reload cannot change " + field + remedy
+	}
 	for name, c := range map[string]struct{ from, to, want string }{
-		"another group matches":     {"groups: staff", "groups: all", AboutAccess + "client staff (match)"},
-		"people get other names":    {"claim: email", "claim: sub", AboutAccess + "client staff (people)"},
-		"clients are sorted":        {staff + robot, robot + staff, AboutAccess + "clients robot, staff (order in the file)"},
-		"a client has no grant":     {staff, "- {name: guest, match: [{uid: 8}]}\n" + staff, AboutAccess + "client guest (added)"},
+		"another group matches":     {"groups: staff", "groups: all", "access may change: client staff (match)"},
+		"people get other names":    {"claim: email", "claim: sub", "access may change: client staff (people)"},
+		"clients are sorted":        {staff + robot, robot + staff, "access may change: clients robot, staff (order in the file)"},
+		"a client has no grant":     {staff, "- {name: guest, match: [{uid: 8}]}\n" + staff, "access may change: client guest (added)"},
 		"a client is removed":       {robot, "", "robot: may no longer use cluster prod"},
-		"another one impersonates":  {"credential: a", "credential: b", AboutAccess + "client staff (grants)"},
-		"another audience":          {"audience: kube", "audience: wiki", AboutAccess + "issuer corp (audience)"},
-		"one more method":           {"[uid, oidc]", "[uid, oidc, bearer]", AboutAccess + "listener team (identify)"},
-		"other token files":         {"tokenFile: /", "tokenFile: /new/", AboutAccess + "credentials a, b (tokenFile)"},
-		"another kubeconfig":        {"/prod", "/staging", AboutAccess + "cluster prod (kubeconfig)"},
+		"another one impersonates":  {"credential: a", "credential: b", "access may change: client staff (grants)"},
+		"another audience":          {"audience: kube", "audience: wiki", "access may change: issuer corp (audience)"},
+		"one more method":           {"[uid, oidc]", "[uid, oidc, bearer]", "access may change: listener team (identify)"},
+		"other token files":         {"tokenFile: /", "tokenFile: /new/", "access may change: credentials a, b (tokenFile)"},
+		"another kubeconfig":        {"/prod", "/staging", "access may change: cluster prod (kubeconfig)"},
 		"a rule is narrowed":        {"get, list", "get", "staff, robot: may no longer list pods at cluster prod (rules[0] of policy view)"},
-		"a rule is rewritten":       {"get, list", "list, get", AboutAccess + "policy view (rules)"},
+		"a rule is rewritten":       {"get, list", "list, get", "access may change: policy view (rules)"},
 		"a rate limit":              {"name: robot,", "name: robot, limits: {maxWatches: 1},", ""},
 		"a breaker's setting":       {"name: prod,", "name: prod, breaker: {minRequests: 77},", ""},
-		"a state file":              {meshed, meshed + "stateFile: /s\n", AboutWaiting + "stateFile"},
-		"gossip is disabled":        {robot + meshed, "", AboutRejection + "gossip cannot be enabled or disabled by a reload" + remedy},
+		"a state file":              {meshed, meshed + "stateFile: /s\n", "waiting for a restart: stateFile"},
+		"gossip is disabled":        {robot + meshed, "", "the whole reload would be rejected: gossip cannot be enabled or disabled by a reload" + remedy},
 		"another node name":         {"gossip: {", "gossip: {nodeName: other, ", rejects("gossip.nodeName")},
 		"another label":             {"gossip: {", "gossip: {label: blue, ", rejects("gossip.label")},
 		"the relay is enabled":      {"gossip: {", "gossip: {relay: {bindAddress: ':7947', certFile: /c, keyFile: /k, caFile: /ca}, ", rejects("gossip.relay.bindAddress")},
@@ -141,7 +143,7 @@ func TestThePreviewOfAnEdit(t *testing.T) {
 				t.Fatalf("the file has no %q", c.from)
 			}
 			plan := planOf(parsed(t, plannedFile), parsed(t, edited))
-			if got := strings.Join(plan.Preview(), "\n"); got != c.want {
+			if got := strings.Join(plan.Preview().Lines(), "\n"); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})

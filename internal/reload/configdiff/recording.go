@@ -8,16 +8,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// AboutRecordings is the prefix of the sentences from [Rights] that are about stored recordings. It cannot
-// be mistaken for a client's name, which never contains a space.
-const AboutRecordings = "earlier recordings "
-
 // earlierRecordings says what a reload does to the recordings that exist.
 func earlierRecordings(before, after *config.Configuration) (sentences []string) {
 	old := before.Recording
 	next := after.Recording
 	say := func(format string, args ...any) {
-		sentences = append(sentences, AboutRecordings+fmt.Sprintf(format, args...))
+		sentences = append(sentences, "earlier recordings "+fmt.Sprintf(format, args...))
 	}
 	if old.Directory == "" {
 		return nil

@@ -25,7 +25,7 @@ func TestChangesOfRecordingAreNamed(t *testing.T) {
 		"alice: exec sessions are now recorded at cluster prod",
 		"alice: new exec sessions are no longer recorded at cluster prod when using policy ops on request",
 		"alice: may now use cluster test (policy ops); exec sessions are recorded",
-	}, append(changedParts(old, next), Rights(old, next)...)); d != "" {
+	}, append(changedParts(old, next), sentencesAbout(old, next)...)); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
 }
@@ -52,7 +52,7 @@ func TestTheEffectOnEarlierRecordingsIsNamed(t *testing.T) {
 		{{"/a", 0, 0}, {"/a", time.Hour, 5000}}:                {removed + "maxAge is lowered to 1h", removed + "maxTotalBytes is lowered to 5000"},
 	} {
 		old, next := with(change[0]), with(change[1])
-		if d := cmp.Diff(want, Rights(&old, &next)); d != "" {
+		if d := cmp.Diff(want, sentencesAbout(&old, &next)); d != "" {
 			t.Errorf("%v (-want +got):\n%s", change, d)
 		}
 	}

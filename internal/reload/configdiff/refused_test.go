@@ -16,7 +16,7 @@ func TestAReloadSaysThatAGrantIsRefused(t *testing.T) {
 		}
 	}
 	for refused, want := range map[bool]string{true: "ann: is now refused at cluster prod", false: "ann: is no longer refused at cluster prod"} {
-		if got := strings.Join(Rights(with(!refused), with(refused)), "\n"); !strings.Contains(got, want) {
+		if got := strings.Join(sentencesAbout(with(!refused), with(refused)), "\n"); !strings.Contains(got, want) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

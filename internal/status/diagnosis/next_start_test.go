@@ -43,17 +43,16 @@ func TestWhatARestartWouldDo(t *testing.T) {
 	rejected := func(text string, needsRestart *bool) admin.Status {
 		return admin.Status{Config: &admin.ConfigStatus{LastReload: &admin.ReloadStatus{Error: text, NeedsRestart: needsRestart}}}
 	}
-	const released = "restart kuberelay, or undo that change"
+	const advice = "restart kuberelay, or undo that change"
 	for name, c := range map[string]struct {
 		status admin.Status
 		want   string
 	}{
-		"a shared credential is unusable":      {credential(admin.CredentialStatus{FileError: "gone", PreventsStart: true}), "would fail"},
-		"one client's is unusable":             {credential(admin.CredentialStatus{FileError: "gone"}), "would not serve"},
-		"that one fails already":               {credential(admin.CredentialStatus{FileError: "gone", Error: "unreadable"}), "unreadable"},
-		"a change needs a restart":             {rejected("any text", new(true)), "to apply it"},
-		"an error only quotes the advice":      {rejected(released, new(false)), "correct it"},
-		"an earlier release has only the text": {rejected(released, nil), "to apply it"},
+		"a shared credential is unusable": {credential(admin.CredentialStatus{FileError: "gone", PreventsStart: true}), "would fail"},
+		"one client's is unusable":        {credential(admin.CredentialStatus{FileError: "gone"}), "would not serve"},
+		"that one fails already":          {credential(admin.CredentialStatus{FileError: "gone", Error: "unreadable"}), "unreadable"},
+		"a change needs a restart":        {rejected("any text", new(true)), "to apply it"},
+		"an error only quotes the advice": {rejected(advice, new(false)), "correct it"},
 	} {
 		if got := diagnosis.Problems(c.status, time.Now()); len(got) != 1 || !strings.Contains(fmt.Sprint(got), c.want) {
 			t.Errorf("%s: got %v, want one problem with %q", name, got, c.want)

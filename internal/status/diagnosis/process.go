@@ -39,7 +39,7 @@ func (r *report) process(s admin.Status) {
 	}
 	if reload := s.Config.LastReload; reload != nil && !reload.OK {
 		remedy := "correct it, then run kuberelay reload"
-		if needsRestart(reload) {
+		if reload.OnlyByRestart() {
 			remedy = "to apply it, " + Restart
 		}
 		r.fail(Error, "in-force", remedy,

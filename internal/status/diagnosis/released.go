@@ -11,7 +11,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/recording"
-	"github.com/kuberelay/kuberelay/internal/reload/configdiff"
 )
 
 // A process of v0.12.0 or earlier has some causes only as text. This is the only file that parses text, and it
@@ -123,14 +122,6 @@ func credentialCause(c admin.CredentialStatus) cause.Cause {
 		return cause.CredentialDisputed
 	}
 	return cause.CredentialNotRenewed
-}
-
-// needsRestart reports whether only a restart applies the file that a reload has rejected.
-func needsRestart(reload *admin.ReloadStatus) bool {
-	if reload.NeedsRestart == nil {
-		return configdiff.NeedsRestart(reload.Error)
-	}
-	return *reload.NeedsRestart
 }
 
 func containsAny(text string, parts ...string) bool {

@@ -92,6 +92,9 @@ type CredentialStatus struct {
 	Refused   bool      `json:"refused,omitempty"`  // a cluster refuses clients' requests with it; Error names the clusters
 	FromFile  bool      `json:"fromFile,omitempty"` // it expires, and kuberelay does not renew it
 
+	// Problem is the beginning of Error, without the effect. Only the credential of a kubeconfig has it.
+	Problem string `json:"problem,omitempty"`
+
 	// Unavailable is true while it is expired, unreadable or unobtainable.
 	Unavailable bool `json:"unavailable,omitempty"`
 

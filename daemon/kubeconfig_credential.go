@@ -33,6 +33,7 @@ func kubeconfigCredentialStatus(cfg *config.Configuration, c *cluster.Cluster, n
 	}
 	why := kubeconfigCredentialCause(state, s.Unavailable, clientsUseKubeconfig(cfg, s.Cluster))
 	s.Cause = string(why)
+	s.Problem = problem
 	s.Error = problem + "; " + why.Text()
 	s.Refused = why == cause.CredentialRefused
 	return s, true

@@ -153,7 +153,8 @@ func (cs *clients) grantFailure(g *generation, grant *config.Grant) error {
 		}
 	}
 	if c, err := g.unavailableCredential(grant); err != nil {
-		return fmt.Errorf("cluster %s: the credential %s %s", grant.Cluster, c.config.Name, unavailable.ReasonOf(err))
+		err = fmt.Errorf("the credential %s %s", c.config.Name, unavailable.ReasonOf(err))
+		return &readiness.ClusterError{Cluster: grant.Cluster, Err: err}
 	}
 	use := credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}
 	return cs.refusals.Err(use, grant.Impersonate.User != "")

@@ -83,7 +83,7 @@ const shortReason = 20;
 // reasons are the texts that several problems and the headline may quote, the longest first: one may contain another.
 export function reasons(s) {
   const all = [...s.clusters.flatMap(c => [c.reason, ...c.upstreams.flatMap(u => [u.reason, u.breakerCause])]),
-    ...[...s.credentials, ...s.issuers ?? []].flatMap(c => [c.error, c.error?.split('; ')[0]])]; // an outage omits the effect
+    ...[...s.credentials, ...s.issuers ?? []].flatMap(c => [c.error, c.problem])]; // an outage omits the effect
   return [...new Set(all)].filter(reason => reason?.length > shortReason).sort((a, b) => b.length - a.length);
 }
 

@@ -28,7 +28,7 @@ func Outage(c admin.ClusterStatus, credentials []admin.CredentialStatus, clients
 	if clients.Err != nil {
 		lines := strings.Split(clients.Err.Error(), "\n")
 		for i, line := range lines {
-			lines[i] = message.OneLine(strings.TrimPrefix(line, "cluster "+c.Name+": "))
+			lines[i] = message.OneLine(line)
 		}
 		return strings.Join(lines, "; ")
 	}
@@ -37,8 +37,7 @@ func Outage(c admin.ClusterStatus, credentials []admin.CredentialStatus, clients
 			if credential.Refused && c.ViaHosts && len(c.Upstreams) > 0 { // only a host's reason tells what to do
 				return "the kuberelay hosts refuse the kubeconfig's credential " + mainReason(c)
 			}
-			problem, _, _ := strings.Cut(credential.Error, "; ")
-			return "the kubeconfig's credential: " + problem
+			return "the kubeconfig's credential: " + credential.Problem
 		}
 	}
 	return whyRequestsFail(c)

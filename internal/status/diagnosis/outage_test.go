@@ -24,7 +24,7 @@ func TestTheOutageOfACluster(t *testing.T) {
 	ofHosts := with(upstream("MISCONFIGURED", cause.Unauthorized))
 	ofHosts.ViaHosts = true
 	sharing := Clients{ShareKubeconfig: true}
-	hostErr := errors.Join(errors.New("cluster prod: no keys"), errors.New("no disk"))
+	hostErr := errors.Join(errors.New("no keys"), errors.New("no disk"))
 
 	for name, c := range map[string]struct {
 		cluster    admin.ClusterStatus
@@ -49,7 +49,7 @@ func TestTheOutageOfACluster(t *testing.T) {
 	} {
 		credentials := []admin.CredentialStatus{
 			{Cluster: "staging", Cause: string(cause.CredentialRefused)},
-			{Cluster: "prod", Cause: string(c.credential), Error: "fails; with an effect", Refused: c.credential == cause.CredentialRefused},
+			{Cluster: "prod", Cause: string(c.credential), Problem: "fails", Refused: c.credential == cause.CredentialRefused},
 		}
 		if got := Outage(c.cluster, credentials, c.clients); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

@@ -41,13 +41,29 @@ func (h *Host) Err(cluster string) error {
 	return errors.Join(err, errors.Join(h.Grants(cluster).causes...))
 }
 
-// OutageErr is like [Host.Err], but ignores a broken listener while another one serves the cluster.
+// OutageErr is like [Host.Err], but ignores a broken listener while another one serves the cluster. Its causes do
+// not begin with the cluster's name.
 func (h *Host) OutageErr(cluster string) error {
-	if anotherWorks, _ := h.listenersErr(cluster); anotherWorks {
-		return errors.Join(h.Grants(cluster).causes...)
+	var causes []error
+	if anotherWorks, err := h.listenersErr(cluster); !anotherWorks {
+		causes = append(causes, err)
 	}
-	return h.Err(cluster)
+	for _, cause := range h.Grants(cluster).causes {
+		if named, ok := errors.AsType[*ClusterError](cause); ok {
+			cause = named.Err
+		}
+		causes = append(causes, cause)
+	}
+	return errors.Join(causes...)
 }
+
+// ClusterError adds a cluster's name to an error that would not say which cluster it is about.
+type ClusterError struct {
+	Cluster string
+	Err     error
+}
+
+func (e *ClusterError) Error() string { return "cluster " + e.Cluster + ": " + e.Err.Error() }
 
 // AllUseKubeconfig reports whether a cluster has no client whose requests get another credential than that of its
 // kubeconfig.
@@ -126,7 +142,7 @@ func (h *Host) grantsWith(cluster string, accepted identify.Accepted, onRequest 
 func (h *Host) failure(match *identify.Match, grant *config.Grant) error {
 	if match.OIDC != nil {
 		if url := match.OIDC.Settings(h.Config.Issuers).URL; slices.Contains(h.Keyless, url) {
-			return fmt.Errorf("cluster %s: this host has no keys of issuer %s", grant.Cluster, url)
+			return &ClusterError{Cluster: grant.Cluster, Err: fmt.Errorf("this host has no keys of issuer %s", url)}
 		}
 	}
 	return h.CredentialErr(grant)

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"go.uber.org/zap"
@@ -36,11 +35,5 @@ func (c *Client) UndrainHost(ctx context.Context) (HostDrain, error) {
 
 func (c *Client) postHostDrain(ctx context.Context, path string) (result HostDrain, err error) {
 	err = c.do(ctx, http.MethodPost, path, hostDrainRequest{}, &result)
-	// A POST to an unknown route gets 405.
-	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Code == http.StatusMethodNotAllowed {
-		refused.Problems = []string{
-			"the running kuberelay is of an earlier release, which cannot be drained: restart it to complete the upgrade",
-		}
-	}
 	return result, err
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"strings"
 	"testing"
 )
 
@@ -13,8 +12,5 @@ func TestDrainingThisHost(t *testing.T) {
 	}
 	if done, err := client.UndrainHost(t.Context()); err != nil || done != (HostDrain{}) {
 		t.Errorf("UndrainHost: %+v, %v", done, err)
-	}
-	if _, err := client.postHostDrain(t.Context(), "/control/v1/of-a-later-release"); err == nil || !strings.Contains(err.Error(), "of an earlier release") {
-		t.Errorf("a process without the route: %v", err)
 	}
 }

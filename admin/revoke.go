@@ -181,8 +181,8 @@ func (c *Control) applyRevocation(ctx context.Context, o RevokeOrder) (Revoked, 
 	return c.options.Operations.Order(ctx, o)
 }
 
-// loginHeader carries the login UID that the client reports. It is a header because an older process
-// would reject an unknown field in the body.
+// loginHeader carries the login UID that the client reports. It is a header because it applies to
+// every operation.
 const loginHeader = "Kuberelay-Login-Uid"
 
 // usersOf returns [RevokeOrder].Users.

@@ -225,11 +225,6 @@ func (c *Client) Sessions(ctx context.Context, request SessionRequest) (io.ReadC
 		return responseBody{response.Body, c.where}, nil
 	}
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusMethodNotAllowed { // a POST to any unknown path gets 405
-		return nil, &RefusedError{response.StatusCode, []string{
-			c.where + " does not know this request: it is an admin address, or a process of an earlier release",
-		}}
-	}
 	read, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
 	return nil, cmp.Or(err, c.refused(response.StatusCode, read))
 }

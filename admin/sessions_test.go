@@ -113,7 +113,7 @@ func TestRefusedRequestsAboutSessions(t *testing.T) {
 		{SessionRequest{Action: "list", Limit: -1}, 422, "limit -1"},
 		{SessionRequest{Action: "end", ID: "3", Reason: " "}, 422, "reason is required"},
 		{SessionRequest{Action: "end", ID: "3", Reason: "\x1b[2J"}, 422, "printable text"},
-		{SessionRequest{Action: "rewind"}, 405, "an earlier release"},
+		{SessionRequest{Action: "rewind"}, 405, "only GET and HEAD"},
 	} {
 		_, err := querySessions(t, client, tc.request)
 		if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.Code != tc.code || !strings.Contains(err.Error(), tc.want) {

@@ -47,7 +47,7 @@ type Status struct {
 
 	Redacted bool `json:"redacted,omitempty"` // reasons or exec sessions are left out, because the caller of the admin address is not known to be an operator
 
-	// Suspended access has a list of its own, because earlier releases would show it as active in Grants.
+	// Suspended access has a list of its own, so that nobody who reads Grants takes it for active.
 
 	SuspendedGrants []GrantStatus `json:"suspendedGrants,omitempty"` // approved access that this host's configuration does not permit now; its cluster and policy may be empty
 

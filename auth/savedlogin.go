@@ -19,7 +19,7 @@ import (
 // plugin, and the plugin itself writes the file even when it fails.
 type savedLogin struct {
 	path    string
-	since   string          // when the person logged in, which a refresh keeps; "" in the files of v0.12.0 and earlier
+	since   string          // when the person logged in, which a refresh keeps; a file may lack it
 	token   source.Identity // of the header with its ID token
 	problem string          // why the file has no login; "" if it has one
 }

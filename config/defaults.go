@@ -118,9 +118,10 @@ func (c *Configuration) complete() {
 	}
 }
 
-// isDefaultFilter reports whether a filter has only defaults. A file may spell out those of any release.
+// isDefaultFilter reports whether a filter has only defaults. A file may spell them out, with or without
+// the paths of nodes.
 func isDefaultFilter(f filter.Config) bool {
-	released := filter.DefaultConfig()
-	released.RejectPaths = []string{`^/api/.*/pods/.*/exec`, `^/api/.*/pods/.*/attach`} // up to v0.15.0
-	return reflect.DeepEqual(f, filter.DefaultConfig()) || reflect.DeepEqual(f, released)
+	onlyPods := filter.DefaultConfig()
+	onlyPods.RejectPaths = []string{`^/api/.*/pods/.*/exec`, `^/api/.*/pods/.*/attach`}
+	return reflect.DeepEqual(f, filter.DefaultConfig()) || reflect.DeepEqual(f, onlyPods)
 }

@@ -25,14 +25,14 @@ func (c *Configuration) Hash() string {
 		Credentials []auth.CredentialConfig
 		Policies    []policy.Config
 		Clients     []Client
-		Issuers     []identify.IssuerConfig `json:",omitempty"` // omitted so that the hash matches earlier releases
+		Issuers     []identify.IssuerConfig `json:",omitempty"` // hosts compare the hash, so its input is a format
 		ShareLimits bool                    `json:",omitempty"`
 	}{c.Clusters, c.Credentials, c.Policies, c.Clients, c.Issuers, c.ShareLimits}
 	encoded, err := json.Marshal(common)
 	if err != nil { // plain data always encodes
 		return fmt.Sprintf("unknown: %v", err)
 	}
-	sum := sha256.Sum256(append(c.Host.unmapDirectories(encoded), '\n')) // the newline is part of earlier releases' hashes
+	sum := sha256.Sum256(append(c.Host.unmapDirectories(encoded), '\n')) // the newline is part of that format
 	return hex.EncodeToString(sum[:8])
 }
 

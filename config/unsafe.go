@@ -8,7 +8,7 @@ import (
 )
 
 // An unsafe setting is a match that admits strangers, or a field that restricts access and is present but empty.
-// A template leaves such a field when a variable is unset, and it would count as omitted. Earlier releases load
+// A template leaves such a field when a variable is unset, and it would count as omitted. Files in use have
 // these settings, so rejecting the file would stop a whole host at its upgrade.
 //
 // The decoder rejects a field with nothing after its colon, and validation rejects the empty lists of policies.

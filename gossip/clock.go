@@ -11,7 +11,7 @@ import (
 const clockTolerance = 5 * time.Second
 
 // clockPayload is what a node adds to its response to a probe: its clock, as milliseconds since 1970 in 8 bytes,
-// big-endian. Nodes up to v0.2.0 add nothing.
+// big-endian.
 func clockPayload(now time.Time) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))
 }

@@ -10,14 +10,13 @@ import (
 )
 
 // Configuration is what a node publishes so that peers can tell where their configurations
-// differ. The configuration itself is never sent. Nodes of v0.2.0 and earlier pass it on unread,
-// and publish none.
+// differ. The configuration itself is never sent.
 type Configuration struct {
 	// Sections maps the name of each section to a short hash of its content. All names and hashes
 	// together must fit into 600 bytes.
 	Sections map[string]string
 	// Clusters maps the name of each cluster to a short hash of its identity. It omits the clusters
-	// whose identity the node does not know. Nodes of earlier releases publish none.
+	// whose identity the node does not know.
 	Clusters map[string]string
 	// Changed is when one of the sections last changed, by the node's clock.
 	Changed time.Time
@@ -33,7 +32,6 @@ func (m *Mesh) SetConfiguration(c Configuration) {
 	}
 	bodies := map[replica.Subject][]byte{configurationSubject: wire.Body(sent)}
 	// Each cluster is published as a separate fact, because a single fact is too small for all clusters.
-	// Earlier releases read only the fact without an ID, and forward the others.
 	for name, hash := range c.Clusters {
 		id, _ := rawID(nameID("cluster", name))
 		body := wire.Body(&wire.Configuration{Sections: []*wire.Section{{Name: name, Hash: []byte(hash)}}})

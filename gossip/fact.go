@@ -105,7 +105,7 @@ type Decision struct {
 	// Target is the [UpstreamID], the [ClientID], the [GrantID] or the [HostID] that it is about.
 	Target string `json:"target"`
 	// Name is the target's name, at most 320 bytes. A node whose configuration lacks the target
-	// could not tell it from its ID. Drains have none, nor have clients' revocations up to v0.8.0.
+	// could not tell it from its ID. Drains have none, and a client's stored revocation may lack it.
 	Name string `json:"name,omitempty"`
 	// On is false if the decision was withdrawn (undrain, revoke --lift).
 	On bool `json:"on"`
@@ -131,7 +131,7 @@ type Decision struct {
 	// spaces. At most 480 bytes.
 	Addresses string `json:"addresses,omitempty"`
 	// Covers lists the credentials that a revocation covers, as words without secrets. Words that do not
-	// fit into a message are left out, beginning with the last. Releases up to v0.11.0 have none.
+	// fit into a message are left out, beginning with the last. A stored revocation may have none.
 	Covers revocable.Record `json:"covers,omitempty"`
 	// Counter orders the decisions about a target. The highest counter wins, and among equal
 	// counters the greatest name in By. [Mesh.Decide] sets it. All steps of one request for a

@@ -16,8 +16,7 @@ func (m *Mesh) SetReady(clusters []string) {
 	m.known.own.setAll(wire.Fact_READINESS, bodies)
 }
 
-// IsReady reports whether a node has last published that it is ready for a cluster. Nodes of v0.9.0 and earlier
-// pass their peers' readiness on, but publish none, and so are never ready.
+// IsReady reports whether a node has last published that it is ready for a cluster.
 func (m *Mesh) IsReady(node, cluster string) bool {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()

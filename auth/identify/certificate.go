@@ -105,7 +105,7 @@ func (c *certificate) id() string {
 }
 
 // serial returns the certificate's name without its CA. An operator may use this short name, and
-// earlier versions used it.
+// stored revocations may have it.
 func (c *certificate) serial() string {
 	serial := "none"
 	if c.leaf.SerialNumber != nil {

@@ -32,7 +32,7 @@ func (*idToken) method() Method { return OIDC }
 
 func (t *idToken) id() string { return t.idWithin(math.MaxInt) }
 
-// appendShortID appends the ID that v0.10.0 gives the subject, if that differs. It lacks the last byte of
+// appendShortID appends the short form of the subject's ID, if that differs. It lacks the last byte of
 // a subject that is almost all percent-encoded. Stored revocations and those of peers can have that form.
 func (t *idToken) appendShortID(names []string) []string {
 	limit := len("%XX") * len(t.subject)

@@ -70,8 +70,8 @@ func NameOfSubject(issuerURL, subject string) string {
 	return (&idToken{issuer: &Issuer{url: issuerURL}, subject: subject}).id()
 }
 
-// NamesOfSubject returns every name whose revocation refuses a subject: [NameOfSubject], and the name that
-// v0.10.0 uses if that differs.
+// NamesOfSubject returns every name whose revocation refuses a subject: [NameOfSubject], and the short form
+// that stored revocations may have, if that differs.
 func NamesOfSubject(issuerURL, subject string) []string {
 	t := &idToken{issuer: &Issuer{url: issuerURL}, subject: subject}
 	return t.appendShortID([]string{t.id()})

@@ -70,7 +70,7 @@ type objection struct {
 }
 
 // strict reports whether [NewDirectory] fails for objections. It accepts a match with only a URL, a claim
-// and a value, so that a configuration of an earlier release still loads.
+// and a value, because a file with that form of a match must still load.
 func (m *OIDCMatch) strict() bool { return m.named() || m.Claims != nil || m.Patterns != nil }
 
 // objections returns the objections to the rule. people is the People setting of the rule's

@@ -174,8 +174,8 @@ groups:
       summary: "No host can serve cluster {{ $labels.cluster }}."
       description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable
-  # The second part is for a host that does not say whether failover is lost: one of v0.13.0 or
-  # earlier, or one that cannot tell yet. Silencing by a pending alert would restart the ten minutes.
+  # The second part is for a host that cannot tell yet whether failover is lost.
+  # Silencing by a pending alert would restart the ten minutes.
   - alert: KuberelayNoRedundancy
     expr: |
       (
@@ -442,21 +442,10 @@ groups:
       summary: "A {{ $labels.kind }} certificate has expired, or will within a minute."
       description: "New connections that depend on it fail. Hosts:{{ range query `count by (instance) (last_over_time(kuberelay_certificate_expiry_timestamp_seconds{kind=~\"listener|client-ca\"}[2m]) - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired
-  # The second part is for hosts of v0.13.0 or earlier, which do not say when a certificate is due.
-  # As for credentials, it waits longer for one that was replaced within a week.
   - alert: KuberelayCertificateExpiresSoon
     expr: |
       last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time()
       and last_over_time(kuberelay_certificate_due_timestamp_seconds[2m]) < time()
-      or
-      (
-        last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time() < 30 * 24 * 3600
-        unless
-        changes(kuberelay_certificate_expiry_timestamp_seconds[7d]) > 0
-        or
-        last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time() < max_over_time((kuberelay_certificate_expiry_timestamp_seconds - time())[1d:]) / 6
-      )
-      unless last_over_time(kuberelay_certificate_due_timestamp_seconds[2m])
     labels: {severity: warning}
     annotations:
       summary: The {{ $labels.kind }} certificate {{ with $labels.name }}of {{ . }} {{ end }}on {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.

@@ -650,6 +650,7 @@ tests:
   interval: 1m
   input_series:
   - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="listener", name="kubectl"}', values: '2592600x20 157680000x10'}
+  - {series: 'kuberelay_certificate_due_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="listener", name="kubectl"}', values: '600x20 155088000x10'}
   alert_rule_test:
   - {eval_time: 9m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
   - eval_time: 20m
@@ -665,10 +666,11 @@ tests:
   interval: 1m
   input_series:
   - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="relay"}', values: '3600x39 6000x39 8400x70'}
+  - {series: 'kuberelay_certificate_due_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="relay"}', values: '2700x39 5100x39 7500x70'}
   alert_rule_test:
   - {eval_time: 41m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
   - {eval_time: 79m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
-  - {eval_time: 129m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
+  - {eval_time: 124m, alertname: KuberelayCertificateExpiresSoon, exp_alerts: []}
   - eval_time: 131m
     alertname: KuberelayCertificateExpiresSoon
     exp_alerts:
@@ -1210,6 +1212,7 @@ tests:
   - {series: 'kuberelay_credential_refresh_total{job="kuberelay", instance="bastion-1:9801", credential="plugin", result="ok"}', values: '1x31 stale'}
   - {series: 'kuberelay_client_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", client="ann", kind="token"}', values: '600x31 stale'}
   - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="client-ca"}', values: '600x31 stale'}
+  - {series: 'kuberelay_certificate_due_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="client-ca"}', values: '0x31 stale'}
   - {series: 'kuberelay_client_crl_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", listener="team"}', values: '600x31 stale'}
   - {series: 'kuberelay_issuer_up{job="kuberelay", instance="bastion-1:9801", issuer="corp"}', values: '0x31 stale'}
   - {series: 'kuberelay_relayed_connections{job="kuberelay", instance="bastion-1:9801", peer="b"}', values: '1x31 stale'}

@@ -45,8 +45,8 @@ func Over(d *wire.Decision, now time.Time) bool {
 // more than [keepEnded] ago. The request has replaced the record that the previous one was ended, and a node
 // that was away could still bring that grant back. So the request turns into that withdrawal again.
 //
-// Keeping the request itself would outrank new requests at nodes up to v0.10.0, which forget it and count
-// from 1. A withdrawal with the request's own counter would end an approval that this node has missed.
+// A state file may have forgotten the request, so that its node counts from 1 again, and the request itself would
+// outrank the new ones. A withdrawal with the request's own counter would end an approval that this node has missed.
 func retained(d *wire.Decision, now time.Time) *wire.Decision {
 	if d.GetKind() != wire.Decision_GRANT || d.GetCounter() <= 1 {
 		return d

@@ -13,11 +13,12 @@
 package wire
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -993,7 +994,7 @@ type Verdict struct {
 	Reason  string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	AtMs    uint64 `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// name is the target's: a revoked client, person or client credential, the requester
-	// of a grant, or a removed node. Releases up to v0.8.0 omit a revoked client's.
+	// of a grant, or a removed node. A stored revocation of a client may lack it.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	// request identifies what was requested, of a GRANT as the next two.
 	Request string `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`
@@ -1005,7 +1006,7 @@ type Verdict struct {
 	Addresses string `protobuf:"bytes,9,opt,name=addresses,proto3" json:"addresses,omitempty"`
 	// covers are the words of a revocation's record. It comes last and is repeated, so that a body
 	// with further words outranks the one that it was made from. They are bytes, so that invalid text
-	// cannot make the verdict unreadable. Releases up to v0.11.0 forward them unread.
+	// cannot make the verdict unreadable.
 	Covers        [][]byte `protobuf:"bytes,10,rep,name=covers,proto3" json:"covers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

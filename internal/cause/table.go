@@ -4,8 +4,7 @@ package cause
 type entry struct {
 	severity   Severity
 	unanswered bool
-	// text is an upstream's reason in the status. The commands of releases up to v0.12.0 recognize some of these
-	// texts, so do not reword them.
+	// text is an upstream's reason in the status.
 	text string
 
 	remedy   string

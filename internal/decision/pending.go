@@ -93,8 +93,8 @@ func Shortened(sent, peers []gossip.Decision, host string, now time.Time) (again
 }
 
 // replaces reports whether this host knew a peer's decision when it made the pending one. The counter alone
-// cannot tell, because a host with a slow clock may use the same counter again. Pending decisions from
-// v0.8.0 and earlier have no time.
+// cannot tell, because a host with a slow clock may use the same counter again. A pending decision in a
+// state file may have no time.
 func replaces(pending, other gossip.Decision) bool {
 	return other.Counter <= pending.Counter && (pending.At.IsZero() || pending.At.Equal(other.At))
 }

@@ -61,7 +61,7 @@ type Revocation struct {
 	Since  time.Time `json:"since"`
 	Until  time.Time `json:"until,omitzero"` // zero: until an operator lifts it
 	Reason string    `json:"reason,omitempty"`
-	// Covers loses no entry until the revocation ends. Releases up to v0.11.0 drop it when they save.
+	// Covers loses no entry until the revocation ends. A state file may lack it.
 	Covers revocable.Record `json:"covers,omitempty"`
 	// Local has the words of the record that hold only on this host, such as uids. It is not sent to the peers.
 	Local revocable.Record `json:"local,omitempty"`

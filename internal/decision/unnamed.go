@@ -8,7 +8,7 @@ import (
 )
 
 // NameRevocations returns the peers' active revocations that lack a name which this host knows, with that name.
-// Releases up to v0.8.0 send only the hash of a client's name, which has no effect on a host without that client.
+// A stored revocation may have only the hash of a client's name, which has no effect on a host without that client.
 //
 // All other fields are unchanged. So the result outranks only the decision that it was made from, and never a
 // later lift. Pass it to [gossip.Mesh.Import].

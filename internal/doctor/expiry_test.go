@@ -62,7 +62,7 @@ func TestAnExpiryIsReportedOnce(t *testing.T) {
 	}
 	process := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(admin.Status{Certificates: []admin.CertificateStatus{
-			{Kind: admin.CertificateListener, Name: "tls", ExpiresAt: own.NotAfter},
+			{Kind: admin.CertificateListener, Name: "tls", ExpiresAt: own.NotAfter, DueAt: expiry.At(own.NotAfter).Due},
 			{Kind: admin.CertificateClusterCA, Name: "prod", ExpiresAt: s.CA.NotAfter, DueAt: expiry.Of(s.CA.Certificate).Due},
 			{Kind: admin.CertificateListener, Name: "outdated", ExpiresAt: time.Now().Add(-time.Hour)}, // no file has it any more
 		}})

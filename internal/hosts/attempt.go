@@ -40,7 +40,7 @@ func (s Stream) Next() Stream {
 	return Stream{s.ID, s.Attempt + 1}
 }
 
-// streamFormat ends the value of [AttemptHeader]. Hosts up to v0.2.0 ignore it.
+// streamFormat ends the value of [AttemptHeader].
 const streamFormat = ", stream=%x.%d"
 
 // String returns the value of [AttemptHeader].

@@ -12,7 +12,7 @@
 //     and does not know the UID yet gets none.
 //   - It may not read the UID, the kubeconfig's server may not either, and both have the same name
 //     for the cluster.
-//   - It runs v0.1.0, which sends no report, and the kubeconfig or --servers names it. It must show
+//   - It sends no report, like an API server, and the kubeconfig or --servers names it. It must show
 //     the UID if the client may read kube-system; otherwise its certificate is the only check.
 //   - It has no grant for the client, and no host is known to be better. Package verify has the conditions.
 //

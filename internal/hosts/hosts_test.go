@@ -109,7 +109,7 @@ func TestOnlyAKnownHostRevokesByACause(t *testing.T) {
 		t.Error("want the cause to count from the host alone")
 	}
 	if !u.IsRevocation("other", http.StatusUnauthorized, []byte(`{"message":"`+RevokedMessage+`"}`)) {
-		t.Error("the message of an earlier release does not count")
+		t.Error("the exact message does not count from an upstream that is not known to be a host")
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // ErrNoGrantAnywhere is why a proxy refuses a write itself: see [NoGrant].
 var ErrNoGrantAnywhere = errors.New("no host has a grant for this client")
 
-// RevokedMessage is the message of the 401 for a revoked client, in all releases.
+// RevokedMessage is the message of the 401 for a revoked client.
 const RevokedMessage = "an operator has revoked the client, or the credential that it presents"
 
 // IsRevocation reports whether a response is a host's 401 for a client or credential that an operator or a CA
@@ -20,7 +20,7 @@ const RevokedMessage = "an operator has revoked the client, or the credential th
 func IsRevocation(code int, body []byte) bool { return isRevocation(code, body, true) }
 
 // IsRevocation is [IsRevocation] for an upstream's response to a client's request. An admission webhook can
-// set any cause, so the cause is trusted only from a known host. A host of an earlier release is recognized
+// set any cause, so the cause is trusted only from a known host. Any other host is recognized
 // by its exact message, which a webhook cannot forge: API servers prefix it with the webhook's name.
 func (u *Upstreams) IsRevocation(id string, code int, body []byte) bool {
 	return isRevocation(code, body, u.Is(id))
@@ -46,8 +46,7 @@ const (
 	DeniedMessage = "the client's grants no longer allow the stream"
 )
 
-// IsDenial reports whether a response is a host's 403 with [DeniedCause]. A host of an earlier release may
-// refuse [Path] itself, with another cause.
+// IsDenial reports whether a response is a host's 403 with [DeniedCause].
 func IsDenial(code int, body []byte) bool {
 	_, causes := parseStatus(body)
 	return code == http.StatusForbidden && slices.Contains(causes, statusCause{DeniedCause})

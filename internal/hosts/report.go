@@ -10,7 +10,7 @@ import (
 )
 
 // Accept is the Accept field of every probe. A host responds to such a GET with a [Report], whatever the path
-// and the client's policy. API servers and earlier releases respond as for */*.
+// and the client's policy. API servers respond as for */*.
 const Accept = "application/vnd.kuberelay.report+json, */*"
 
 // GroupsPath serves an APIServiceList that has only what a client needs to resume the watches of custom
@@ -22,20 +22,20 @@ type Report struct {
 	List
 	// Cluster is the host's name for the probed cluster; "" if the client has no grant for it.
 	Cluster string `json:"cluster,omitempty"`
-	// Client is the caller's own client at the probed cluster, as CLIENT or CLIENT/PERSON. Releases up to v0.15.0 do
+	// Client is the caller's own client at the probed cluster, as CLIENT or CLIENT/PERSON. A host of v0.15.0 does
 	// not set it.
 	Client string `json:"client,omitempty"`
 	// UID is the UID of the cluster's kube-system namespace, if the host knows it.
 	UID string `json:"uid,omitempty"`
 	// UIDCached says that the host has not read the UID since its start. The cluster may have been rebuilt since.
 	UIDCached bool `json:"uidCached,omitempty"`
-	// UIDHidden says that the cluster does not let the host read the UID. Earlier releases do not set it.
+	// UIDHidden says that the cluster does not let the host read the UID.
 	UIDHidden bool    `json:"uidHidden,omitempty"`
 	Problem   Problem `json:"problem,omitempty"`
-	// Latency is the mean of the API servers that get the host's clients. Releases up to v0.11.0 do not set it.
+	// Latency is the mean of the API servers that get the host's clients.
 	Latency Latency `json:"latencySeconds,omitempty"`
 	// Removed are the URLs of the hosts that operators have removed. It is nil, and not just empty,
-	// if the host cannot know of removals: it has no gossip, or runs v0.2.0.
+	// if the host cannot know of removals, because it has no gossip.
 	Removed []string `json:"removed,omitzero"`
 }
 
@@ -59,7 +59,7 @@ const (
 
 	RefusedCredential Problem = "credential"
 	NoCredential      Problem = "no-credential"
-	// ProbeCredential means that only the credential of the health checks is refused. v0.12.0 reports Degraded.
+	// ProbeCredential means that only the credential of the health checks is refused.
 	ProbeCredential Problem = "probe-credential"
 )
 

@@ -21,9 +21,8 @@ type Files struct {
 // Explain adds to a result of [Mesh.Status] why peers are absent or gossip does not run, and what
 // to do about it.
 //
-// kuberelay doctor, which may be of another release, adapts the remedies to its host. It replaces "restart
-// kuberelay", and adds --config to a command unless " there" follows. Keep these words.
-// TestRemediesFromTheDaemonAreAdaptedToTheHost in package doctor pins both sides.
+// kuberelay doctor adapts these remedies to its host, like its own: it replaces "restart kuberelay", and adds
+// --config to a command unless " there" follows.
 func Explain(s admin.Status, files Files) admin.Status {
 	files.Configuration = cmp.Or(files.Configuration, "the configuration")
 	for i := range s.AbsentPeers {

@@ -5,6 +5,7 @@ package page
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -36,10 +37,23 @@ func startRelay(t *testing.T, s admin.Status) *relay {
 
 func (r *relay) set(s admin.Status) { r.status.Store(&s) }
 
+// currentStatus adds the outages and problems, as a daemon does.
+func (r *relay) currentStatus() admin.Status {
+	r.asked.Add(1)
+	s := *r.status.Load()
+	s.Clusters = slices.Clone(s.Clusters)
+	for i, c := range s.Clusters {
+		if c.Outage == "" {
+			s.Clusters[i].Outage = diagnosis.Outage(c, nil, diagnosis.Clients{})
+		}
+	}
+	return diagnosis.WithProblems(s, time.Now())
+}
+
 func (r *relay) start() {
 	r.t.Helper()
 	server, err := admin.New(admin.Config{Address: r.addr}, admin.Options{
-		Status:   func() admin.Status { r.asked.Add(1); return diagnosis.WithProblems(*r.status.Load(), time.Now()) },
+		Status:   r.currentStatus,
 		Ready:    func() error { return nil },
 		Registry: admin.NewMetrics(admin.Build{Version: "v0.3.0"}).Registry(),
 	})

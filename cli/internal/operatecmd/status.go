@@ -168,9 +168,6 @@ func (v *viewer) show(ctx context.Context) error {
 }
 
 func (v *viewer) write(s admin.Status) error {
-	if s.Problems == nil { // the process is of an earlier release
-		s = diagnosis.WithProblems(s, v.now())
-	}
 	if v.json {
 		return command.WriteJSON(v.out, s)
 	}

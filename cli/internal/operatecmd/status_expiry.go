@@ -6,7 +6,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 )
 
 // certificateRows lists the certificates in use, and marks those that are due for renewal.
@@ -16,7 +15,7 @@ func certificateRows(s admin.Status, now time.Time) (rows [][]any) {
 		switch {
 		case !now.Before(c.ExpiresAt):
 			renew = "NOW"
-		case diagnosis.IsDue(c, now):
+		case now.After(c.DueAt):
 			renew = "SOON"
 		}
 		rows = append(rows, []any{c.Kind, c.Name, expiresIn(c.ExpiresAt, now), renew})

@@ -12,8 +12,8 @@ func TestStatusShowsCertificatesAndDifferingSections(t *testing.T) {
 	now := time.Now()
 	got := statusTable(admin.Status{
 		Certificates: []admin.CertificateStatus{
-			{Kind: admin.CertificateListener, Name: "kubectl", ExpiresAt: now.Add(31 * 24 * time.Hour)},
-			{Kind: admin.CertificateRelay, ExpiresAt: now.Add(29 * 24 * time.Hour)},
+			{Kind: admin.CertificateListener, Name: "kubectl", ExpiresAt: now.Add(31 * 24 * time.Hour), DueAt: now.Add(24 * time.Hour)},
+			{Kind: admin.CertificateRelay, ExpiresAt: now.Add(29 * 24 * time.Hour), DueAt: now.Add(-24 * time.Hour)},
 			{Kind: admin.CertificateClusterCA, Name: "prod", ExpiresAt: now.Add(-time.Hour)},
 		},
 		Config: &admin.ConfigStatus{Hash: "1"},

@@ -42,7 +42,7 @@ type file struct {
 	Client   string    `json:"client"`
 	IssuedAt time.Time `json:"issuedAt"`
 	Chain    string    `json:"chain"` // in PEM: the certificate, and then its CA
-	// IssuedBy is missing in the files of releases up to v0.15.0.
+	// IssuedBy is optional.
 	IssuedBy operator.Identity `json:"issuedBy,omitzero"`
 }
 

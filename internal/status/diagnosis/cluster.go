@@ -81,7 +81,15 @@ func (r *report) outageRemedy(c admin.ClusterStatus) string {
 	return remedy
 }
 
-func causeOf(u admin.UpstreamStatus) cause.Cause { return cause.Cause(u.Cause) }
+// unrecognized stands in for a missing cause. It is not in the table, so it gets a general remedy.
+const unrecognized = "unrecognized"
+
+func causeOf(u admin.UpstreamStatus) cause.Cause {
+	if u.Cause == "" && u.State != "READY" {
+		return unrecognized
+	}
+	return cause.Cause(u.Cause)
+}
 
 // mayServe gives a SUSPECT upstream the benefit of the doubt: it has failed at most once.
 func mayServe(u admin.UpstreamStatus) bool {
@@ -133,8 +141,7 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 		if facts == nil {
 			facts = []string{"passes its health checks"}
 		}
-		// A daemon of v0.8.0 or earlier gives no cause.
-		facts = append(facts, "its circuit breaker is "+u.Breaker+" because "+cmp.Or(u.BreakerCause, "it failed requests"))
+		facts = append(facts, "its circuit breaker is "+u.Breaker+" because "+u.BreakerCause)
 	}
 	if u.State == admin.StateReady && !u.Draining && (facts != nil || c.Failing) && onlyOlderBeside(c, u) {
 		facts = append(facts, "keeps all writes, because the other servers run an older version")

@@ -31,7 +31,7 @@ func (r *report) credentials(s admin.Status) {
 		switch name := strings.TrimSuffix(c.Kind+" certificate of "+c.Name, " of "); {
 		case r.now.After(c.ExpiresAt):
 			r.add(errorIf(needed), "expiry", renew, "the %s has expired", name)
-		case IsDue(c, r.now):
+		case r.now.After(c.DueAt):
 			r.add(Warning, "expiry", renew, "the %s expires in %s", name, r.distance(c.ExpiresAt))
 		}
 	}

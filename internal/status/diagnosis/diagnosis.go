@@ -3,7 +3,7 @@
 //
 // The severity and remedy of an upstream or a credential come from the table in package cause.
 //
-// The commands call it themselves, so that they also work with a process of an earlier release. Scripts rely on
+// The commands call it themselves, because the status has only a part of each [Problem]. Scripts rely on
 // their exit codes, so a problem keeps its severity, its check's name, and whether it fails doctor.
 package diagnosis
 
@@ -28,7 +28,7 @@ const (
 )
 
 // Phrases in remedies that doctor makes more precise, since it knows the file and the systemd unit. Build
-// remedies from these constants. Do not reword Restart: a process of another release has it in its GossipRemedy.
+// remedies from these constants.
 const (
 	Restart    = "restart kuberelay"
 	SeeLog     = "see kuberelay's log"
@@ -47,7 +47,6 @@ type Problem struct {
 
 // Problems returns what is wrong with a process, the most severe first. A cause comes before its symptoms.
 func Problems(s admin.Status, now time.Time) []Problem {
-	s = withCauses(s)
 	r := report{now: now, of: "process", operator: s.Config != nil}
 	r.process(s)
 	r.credentials(s)
@@ -66,15 +65,10 @@ func Problems(s admin.Status, now time.Time) []Problem {
 	return r.found
 }
 
-// WithProblems returns s with its fields Problems and Summary set, and with the outages that its upstreams show.
+// WithProblems returns s with its fields Problems and Summary set.
 func WithProblems(s admin.Status, now time.Time) admin.Status {
 	problems := Problems(s, now)
-	complete := withCauses(s)
-	s.Summary = summary(complete, problems)
-	s.Clusters = slices.Clone(s.Clusters)
-	for i := range s.Clusters {
-		s.Clusters[i].Outage = complete.Clusters[i].Outage
-	}
+	s.Summary = summary(s, problems)
 	s.Problems = []admin.Problem{}
 	for _, p := range problems {
 		s.Problems = append(s.Problems, p.Problem)

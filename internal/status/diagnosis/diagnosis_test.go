@@ -75,7 +75,7 @@ func TestEachProblemReachesStatusDoctorAndThePage(t *testing.T) {
 	file, url := process(t, func() admin.Status { return *current.Load() })
 	for _, c := range faultystatus.All(time.Now()) {
 		t.Run(c.Cause, func(t *testing.T) {
-			current.Store(&c.Status) // without the field Problems, as from an earlier release
+			current.Store(new(diagnosis.WithProblems(c.Status, time.Now())))
 			for flag, fails := range map[string]bool{"--strict=false": c.Severity == "error", "--strict": c.Severity != "notice"} {
 				out, code := run(t, "kuberelay", "status", "--config="+file, flag)
 				shown := slices.ContainsFunc(strings.Split(out, "\n"), func(line string) bool {
@@ -93,7 +93,6 @@ func TestEachProblemReachesStatusDoctorAndThePage(t *testing.T) {
 				t.Errorf("doctor has no %q: %+v", c.Doctor, found)
 			}
 
-			current.Store(new(diagnosis.WithProblems(c.Status, time.Now())))
 			resp, err := http.Get(url + "/api/v1/status")
 			if err != nil {
 				t.Fatal(err)

@@ -82,9 +82,6 @@ func (r *report) peer(s admin.Status, p admin.PeerStatus, gone bool) {
 	switch {
 	case gone, p.Self, p.State == admin.PeerRemoved:
 		// Connectivity matters only for other hosts that are still part of the installation.
-	case p.State != admin.PeerAlive: // a process of an earlier release does not say why
-		r.fail(Notice, "gossip", "is it running with this host's gossip key, and is its gossip port open both ways, TCP and UDP?",
-			"peer %s is %s", p.Name, p.State)
 	case p.UDP == admin.UDPBlocked:
 		r.fail(Notice, "gossip", "allow UDP to and from "+p.Address, "peer %s responds over TCP only", p.Name)
 	case slices.ContainsFunc(p.Observations, func(o admin.ObservationStatus) bool { return o.Through != "" }):

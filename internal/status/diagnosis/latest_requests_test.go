@@ -74,11 +74,11 @@ func TestCachedReadsDoNotHideTheLossOfEtcd(t *testing.T) {
 	}
 }
 
-// Commands draw the conclusions again, for the sake of earlier releases.
-func TestCommandsAgreeWithTheLatestRequests(t *testing.T) {
+func TestProblemsAgreeWithTheLatestRequests(t *testing.T) {
 	degraded := admin.UpstreamStatus{State: "DEGRADED", Cause: string(cause.NotReady)}
 	for result, u := range map[string]admin.UpstreamStatus{"served": degraded, "failed": {State: "READY"}} {
 		c := admin.ClusterStatus{Ready: true, LatestRequests: result, FailoverLost: new(true), Upstreams: []admin.UpstreamStatus{u}}
+		c.Outage = Outage(c, nil, Clients{})
 		s := WithProblems(admin.Status{Clusters: []admin.ClusterStatus{c}}, time.Now())
 		outage := s.Clusters[0].Outage != ""
 		warnsOfNext := slices.ContainsFunc(s.Problems, func(p admin.Problem) bool { return p.Check == "failover" })

@@ -53,7 +53,7 @@ func failsRequests(credential admin.CredentialStatus, c admin.ClusterStatus) boo
 }
 
 // whyRequestsFail says why the upstreams that get the requests do not serve them. It returns "" if they do. The health
-// checks decide only if the latest requests do not, as in a process of v0.15.0 or earlier.
+// checks decide only if the latest requests do not, as in a process of v0.15.0.
 func whyRequestsFail(c admin.ClusterStatus) string {
 	// A circuit breaker stays half-open until the next request, so it proves nothing without recent failures.
 	works := func(u admin.UpstreamStatus) bool { return mayServe(u) && !breakerIsOpen(u) }

@@ -57,7 +57,7 @@ func TestTheSummary(t *testing.T) {
 		"2 of 2 API servers ready, the cluster is served, with failover; but the clients of credential ann get 503": unreadable,
 
 		"":                   refusedCredential,
-		"cluster prod: down": status(two, admin.ClusterStatus{Name: "prod", Reason: "down"}),
+		"cluster prod: down": status(two, admin.ClusterStatus{Name: "prod", Reason: "down", Outage: "down"}),
 	} {
 		if got := WithProblems(s, time.Now()).Summary; got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -81,7 +81,7 @@ func TestAnOpenBreakerIsAWarningOnlyIfFailoverIsLost(t *testing.T) {
 func TestACertificateIsAProblemFromWhenItIsDue(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Now()
-	for due, want := range map[time.Time]int{now.Add(day): 0, now.Add(-day): 1, {}: 1} { // v0.13.0 gives no date
+	for due, want := range map[time.Time]int{now.Add(day): 0, now.Add(-day): 1} {
 		s := admin.Status{Certificates: []admin.CertificateStatus{{Kind: admin.CertificateListener, ExpiresAt: now.Add(25 * day), DueAt: due}}}
 		if got := WithProblems(s, now).Problems; len(got) != want {
 			t.Errorf("due at %v: %+v", due, got)

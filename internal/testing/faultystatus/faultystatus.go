@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cluster/verify"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 )
 
 // Case is a status, and its most severe problem.
@@ -34,12 +36,16 @@ func peer(p host) status {
 	return status{Config: &admin.ConfigStatus{Hash: "1"}, Peers: []host{self, p}}
 }
 
-func absent(cause string, peers ...host) status {
-	return status{Peers: peers, AbsentPeers: []admin.AbsentPeer{{Name: "b", Cause: cause, Reason: "two\nlines", Remedy: "start it"}}}
+func absent(why string, peers ...host) status {
+	return status{Peers: peers, AbsentPeers: []admin.AbsentPeer{{Name: "b", Cause: why, Reason: "two\nlines", Remedy: "start it"}}}
+}
+
+func credential(text string, why cause.Cause) status {
+	return status{Credentials: []admin.CredentialStatus{{Error: text, Cause: string(why), Refused: why == cause.CredentialRefused}}}
 }
 
 func certificate(kind string, expires time.Time) status {
-	return status{Certificates: []admin.CertificateStatus{{Kind: kind, ExpiresAt: expires}}}
+	return status{Certificates: []admin.CertificateStatus{{Kind: kind, ExpiresAt: expires, DueAt: expiry.At(expires).Due}}}
 }
 
 // All returns the cases. Their severities and verdicts decide exit codes, on which scripts rely.
@@ -61,16 +67,18 @@ func All(now time.Time) []Case {
 		{"error", "warning upstreams", "only DEGRADED", cluster(false, server{State: "DEGRADED"})},
 		{"warning", "warning upstreams", "is DEGRADED", cluster(false, ready, server{State: "DEGRADED"})},
 		{"notice", "warning upstreams", "returned 500", cluster(false, server{State: "READY", Failing: &admin.FailingStatus{Code: 500}})},
-		{"notice", "warning upstreams", "breaker is open", cluster(false, server{State: "READY", Breaker: "open"})},
+		{"notice", "warning upstreams", "breaker is open", cluster(false, server{State: "READY", Breaker: "open", BreakerCause: "it failed"})},
 		{"notice", "warning upstreams", "open because <b>", cluster(false, server{State: "READY", Breaker: "open", BreakerCause: "<b>"})},
-		{"warning", "warning upstreams", "prod is not used until", cluster(false, ready, server{State: "SUSPECT", Reason: verify.ErrAwaitingPrimary.Error()})},
+		{"warning", "warning upstreams", "prod is not used until", cluster(false, ready, server{
+			State: "SUSPECT", Reason: verify.ErrAwaitingPrimary.Error(), Cause: string(cause.AwaitsPrimary),
+		})},
 		{"notice", "warning upstreams", "keeps all writes", cluster(false,
 			server{ID: "new", State: "READY", APIVersion: "1.34", Failing: &admin.FailingStatus{Code: 500}}, server{State: "READY", APIVersion: "1.33"})},
 		{"notice", "warning upstreams", "prod is drained", cluster(false, server{State: "READY", Draining: true})},
 
 		{"notice", "warning credentials", "over plain HTTP", plain},
-		{"error", "failed credentials", "refused by", status{Credentials: []admin.CredentialStatus{{Error: "refused by", Refused: true}}}},
-		{"warning", "failed credentials", "plugin fails", status{Credentials: []admin.CredentialStatus{{Error: "plugin fails"}}}},
+		{"error", "failed credentials", "refused by", credential("refused by", cause.CredentialRefused)},
+		{"warning", "failed credentials", "plugin fails", credential("plugin fails", cause.CredentialNotRenewed)},
 		{"error", "warning expiry", "ann has expired", status{Credentials: []admin.CredentialStatus{{Name: "ann", FromFile: true}}}},
 		{"error", "warning expiry", "listener certificate has expired", certificate(admin.CertificateListener, past)},
 		{"warning", "warning expiry", "relay certificate has expired", certificate(admin.CertificateRelay, past)},
@@ -95,7 +103,6 @@ func All(now time.Time) []Case {
 		{"warning", "failed gossip", "gossip is not running", status{GossipError: "no address"}},
 		{"warning", "failed gossip", "two lines, so this host is alone", absent("key")},
 		{"warning", "warning gossip", "no revocation passes", absent("left", host{State: alive})},
-		{"notice", "failed gossip", "peer b is dead", peer(host{State: admin.PeerDead})},
 		{"notice", "failed gossip", "TCP only", peer(host{State: alive, UDP: admin.UDPBlocked})},
 		{"notice", "warning gossip", "b was removed", peer(host{State: admin.PeerRemoved})},
 		{"error", "failed gossip", "a was removed", status{Peers: []host{{Name: "a", Self: true, State: admin.PeerRemoved}}}},

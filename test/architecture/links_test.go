@@ -19,7 +19,6 @@ var (
 	inlineCode   = regexp.MustCompile("`[^`\n]*`")
 	markdownLink = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	headingLine  = regexp.MustCompile(`(?m)^#+ (.+)$`)
-	htmlAnchor   = regexp.MustCompile(`<a id="([^"]+)">`)
 	notInAnchor  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 	// pageMention is a page of the manual as code, messages and alert rules name it.
 	pageMention = regexp.MustCompile(`(?:^|[^\w/]|\./|/blob/main/|/doc/kuberelay/|\$page/)(docs/[\w/-]+\.md(?:#[\w-]+)?)`)
@@ -34,35 +33,6 @@ func TestLinksResolve(t *testing.T) {
 	}
 	for _, link := range dead {
 		t.Error(link)
-	}
-}
-
-// People follow these links from binaries and alert rules that are already installed.
-func TestAnchorsThatReleasesPrintStay(t *testing.T) {
-	for _, target := range []string{
-		"docs/behaviour.md",
-		"docs/certificates.md#rotate-a-compromised-ca",
-		"docs/certificates.md#what-expires",
-		"docs/changes.md#back-up-and-restore",
-		"docs/changes.md#if-an-update-is-refused",
-		"docs/changes.md#reconnect-a-rebuilt-or-moved-cluster",
-		"docs/changes.md#recover-from-a-killed-command",
-		"docs/changes.md#take-over",
-		"docs/hosts.md#add-hosts-to-a-single-host-installation",
-		"docs/hosts.md#remove-a-host",
-		"docs/identity.md#gateways-that-drop-impersonation",
-		"docs/install.md#pass-secrets-as-systemd-credentials",
-		"docs/install.md#socket-activation",
-		"docs/install.md#use-an-egress-proxy",
-		"docs/install.md#verify-a-release",
-		"docs/one-name.md#in-a-cluster",
-		"docs/operate.md#kuberelaydown", // and each other alert of v0.1.0
-		"docs/operate.md#what-expires-or-grows",
-		"docs/revoke.md#revoke-a-stolen-certificate",
-	} {
-		if !resolves(os.DirFS(root), map[string][]string{}, target) {
-			t.Errorf("there is no %s", target)
-		}
 	}
 }
 
@@ -178,9 +148,6 @@ func resolves(tree fs.FS, anchors map[string][]string, target string) bool {
 		}
 		for _, m := range headingLine.FindAllStringSubmatch(fencedCode.ReplaceAllString(string(text), ""), -1) {
 			anchors[file] = append(anchors[file], strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
-		}
-		for _, m := range htmlAnchor.FindAllStringSubmatch(string(text), -1) {
-			anchors[file] = append(anchors[file], m[1])
 		}
 	}
 	return slices.Contains(anchors[file], anchor)

@@ -112,7 +112,7 @@ func TestAHealthyProcessHasNoProblems(t *testing.T) {
 	s := admin.Status{
 		Clusters:     []admin.ClusterStatus{{Ready: true, Upstreams: []admin.UpstreamStatus{{State: "READY", Breaker: "closed"}}}},
 		Peers:        []admin.PeerStatus{{Self: true, State: admin.PeerAlive}, {State: admin.PeerAlive}, {State: admin.PeerLeft}},
-		Certificates: []admin.CertificateStatus{{ExpiresAt: later}},
+		Certificates: []admin.CertificateStatus{{ExpiresAt: later, DueAt: later.AddDate(0, -1, 0)}},
 		Credentials:  []admin.CredentialStatus{{}, {FromFile: true, ExpiresAt: later}},
 		Issuers:      []admin.IssuerStatus{{}},
 		Decisions:    admin.DecisionsStatus{Active: 3276, Limit: 4096},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
 )
 
@@ -14,7 +15,7 @@ func TestOnlyConfiguredServersOfTwoClustersPreventTheNextStart(t *testing.T) {
 	type servers = []admin.UpstreamStatus
 	own := func(source string) admin.UpstreamStatus { return admin.UpstreamStatus{Source: source, State: "READY"} }
 	foreign := func(source string) admin.UpstreamStatus {
-		return admin.UpstreamStatus{Source: source, State: "MISCONFIGURED", Reason: "belongs to another cluster: the UID differs"}
+		return admin.UpstreamStatus{Source: source, State: "MISCONFIGURED", Cause: string(cause.OtherCluster)}
 	}
 	relayed := foreign("flag")
 	relayed.Through = "peer"

@@ -93,12 +93,12 @@ func busy() admin.Status {
 		Clusters: []admin.ClusterStatus{
 			{Name: "prod", Ready: true, Policy: "sticky", Upstreams: []admin.UpstreamStatus{
 				{ID: "10.0.0.11:6443", URL: "https://10.0.0.11:6443", Source: "kubeconfig", State: "READY", Since: ago(77 * time.Hour), Breaker: "closed", InFlight: 3, Streams: 48, Clients: 14, Requests: 1_204_711, Weight: 1, Latency: wave(4, 59)},
-				{ID: "10.0.0.12:6443", URL: "https://10.0.0.12:6443", Source: "discovered", State: "DOWN", Since: ago(42 * time.Second), Reason: "connect: connection refused, 3 of 3 probes failed", Breaker: "open",
+				{ID: "10.0.0.12:6443", URL: "https://10.0.0.12:6443", Source: "discovered", State: "DOWN", Since: ago(42 * time.Second), Cause: "closed-port", Reason: "connect: connection refused, 3 of 3 probes failed", Breaker: "open",
 					Weight: 1, LastError: "Get \"https://10.0.0.12:6443/readyz\": dial tcp 10.0.0.12:6443: connect: connection refused", Latency: slow},
 				{ID: "10.0.0.13:6443", URL: "https://10.0.0.13:6443", Source: "discovered", State: "READY", Since: ago(20 * time.Second), Breaker: "closed", Draining: true, Streams: 2, Weight: .4, Latency: []float64{4, 5, 4, 6, 5}},
 			}},
 			{Name: "staging", Ready: true, Policy: "least-request", Upstreams: []admin.UpstreamStatus{
-				{ID: "api.staging.example.org:6443", Source: "kubeconfig", State: "DEGRADED", Since: ago(9 * time.Minute), Reason: "readyz answers 500: [-]etcd failed", Breaker: "half-open", InFlight: 1, Weight: 1},
+				{ID: "api.staging.example.org:6443", Source: "kubeconfig", State: "DEGRADED", Since: ago(9 * time.Minute), Cause: "etcd", Reason: "readyz answers 500: [-]etcd failed", Breaker: "half-open", InFlight: 1, Weight: 1},
 			}},
 		},
 		Listeners: []admin.ListenerStatus{
@@ -122,7 +122,7 @@ func busy() admin.Status {
 		},
 		Credentials: []admin.CredentialStatus{
 			{Name: "prod-broker", ExpiresAt: now.Add(340*24*time.Hour + time.Hour)},
-			{Name: "eks", ExpiresAt: ago(time.Minute), Error: "the last refresh failed; the log says why"},
+			{Name: "eks", ExpiresAt: ago(time.Minute), Error: "the last refresh failed; the log says why", Cause: "credential-not-renewed"},
 			{Name: "prod-cert"},
 		},
 		Audit: &admin.AuditStatus{Blocks: true, Error: "audit log /var/log/kuberelay/audit.jsonl: no space left on device"},

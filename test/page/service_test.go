@@ -112,6 +112,7 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 	s := service()
 	cutOff(&s.Clusters[0], "bastion-2")
 	s.Peers[2].State = admin.PeerDead
+	s.AbsentPeers = []admin.AbsentPeer{{Name: "bastion-3", Cause: "silent", Reason: "it does not respond", Remedy: "start it"}}
 	s.Relay = &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "bastion-2"}, {Name: "bastion-4", Error: "refused"}}}
 	r.set(s)
 	p.await("document.querySelectorAll('#clusters tbody tr').length === 4")
@@ -122,7 +123,7 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 		cell("peers", 3, 4):            "–",
 		"#clusters tr:nth-child(4) th": "10.0.0.11:6443 through bastion-2 kubeconfig",
 	})
-	p.warnsOf("cluster prod is reached through bastion-2", "cannot go through peer bastion-4: refused", "peer bastion-3 is dead")
+	p.warnsOf("cluster prod is reached through bastion-2", "cannot go through peer bastion-4: refused", "no contact with peer bastion-3")
 	p.screenshot("relayed")
 	p.quiet(r.base)
 }

@@ -66,13 +66,6 @@ func TestCheckAgainstTheRunningProcess(t *testing.T) {
 	}
 }
 
-func TestCheckTellsRecordingsFromRights(t *testing.T) {
-	const want = "A reload changes nobody's permissions.\nAfter a reload, earlier recordings stay in /a."
-	if got := comparisonText("A reload", admin.Preview{Recordings: []string{"earlier recordings stay in /a"}}); got != want {
-		t.Errorf("%q, want %q", got, want)
-	}
-}
-
 func TestCheckOfAGoodFile(t *testing.T) {
 	got, file := checked(t, func(s string) string { return s })
 	want := result{0, file + ": ok, 1 cluster, 2 clients, 1 listener, but with 1 warning\n", "warning: clients without a grant, which cannot do anything: bob\n"}

@@ -33,8 +33,6 @@ WARNING: peer bastion-2 has a different configuration; it does not say in which 
   → copy the right configuration file and the files that it names to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order
 NOTICE: peer bastion-2 responds over TCP only
   → allow UDP to and from
-NOTICE: peer bastion-3 is dead
-  → is it running with this host's gossip key, and is its gossip port open both ways, TCP and UDP?
 
 CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS   CLIENTS   REQUESTS   LATENCY   VERSION   REASON
 prod      10.0.0.11:6443   READY           3h      closed    3           2         4         600        12ms      -         -
@@ -117,7 +115,7 @@ func TestTheTableGivesEachProblemItsReason(t *testing.T) {
 	const reason = "certificate kube-apiserver, issued by kubernetes, is not signed by the cluster's CA: is it a server of this cluster?"
 	s := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Reason: "a, b are MISCONFIGURED (" + reason + ")"}}}
 	for _, id := range []string{"a", "b"} {
-		s.Clusters[0].Upstreams = append(s.Clusters[0].Upstreams, admin.UpstreamStatus{ID: id, State: "MISCONFIGURED", Reason: reason})
+		s.Clusters[0].Upstreams = append(s.Clusters[0].Upstreams, admin.UpstreamStatus{ID: id, State: "MISCONFIGURED", Cause: "certificate-ca", Reason: reason})
 		s.Events = append(s.Events, admin.Event{Upstream: id, Text: "MISCONFIGURED: " + reason})
 	}
 	mixed := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{
@@ -128,7 +126,7 @@ func TestTheTableGivesEachProblemItsReason(t *testing.T) {
 	}
 
 	s.Clusters[0].Ready, s.Events = true, nil
-	s.Credentials = []admin.CredentialStatus{{Name: "eks", Error: strings.Repeat("the plugin fails ", 9)}}
+	s.Credentials = []admin.CredentialStatus{{Name: "eks", Cause: "credential-not-renewed", Error: strings.Repeat("the plugin fails ", 9)}}
 	got := statusTable(s, now, false)
 	if strings.Count(got, reason) != 2 || strings.Count(got, "the plugin fails") != 9 {
 		t.Errorf("want each problem with its own reason, and none of them in the tables:\n%s", got)

@@ -24,7 +24,7 @@ func TestThePreviewSortsTheLinesOfAPlan(t *testing.T) {
 
 func TestCheckTellsRecordingsFromRights(t *testing.T) {
 	const want = "A reload changes nobody's permissions.\nAfter a reload, earlier recordings stay in /a."
-	if got := comparisonText("A reload", []string{"earlier recordings stay in /a"}); got != want {
+	if got := comparisonText("A reload", admin.Preview{Recordings: []string{"earlier recordings stay in /a"}}); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

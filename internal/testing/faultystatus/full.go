@@ -32,7 +32,7 @@ func Full(now time.Time) admin.Status {
 		ClientsTotal: 2000,
 		Credentials: []admin.CredentialStatus{
 			{Name: "broker", ExpiresAt: now.Add(10 * time.Minute)},
-			{Name: "eks", ExpiresAt: ago(time.Minute), Error: "exec plugin: exit code 1"},
+			{Name: "eks", ExpiresAt: ago(time.Minute), Error: "exec plugin: exit code 1", Cause: "credential-not-renewed"},
 			{Name: "static"},
 		},
 		Node: "bastion-1",

@@ -10,14 +10,15 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -128,7 +129,7 @@ func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
 }
 
 // plainPath matches the paths that mean the same in every style of YAML and in JSON.
-var plainPath = lazyregexp.New(`^(/[-\w.@+=~]+)+$`)
+var plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(/[-\w.@+=~]+)+$`) })
 
 // validate checks the host file. Its values are substituted into the configuration's text, so they
 // must not contain YAML syntax.
@@ -150,7 +151,7 @@ func (h *Host) validate() strictyaml.Problems {
 		p.add("nodeName", wire.CheckName(h.NodeName))
 	}
 	for i, d := range h.Directories {
-		if !plainPath.MatchString(d.From) || !plainPath.MatchString(d.To) {
+		if !plainPath().MatchString(d.From) || !plainPath().MatchString(d.To) {
 			p.add(fmt.Sprintf("directories[%d]", i),
 				fmt.Errorf("%q and %q: want absolute paths of letters, digits and -_.@+=~",
 					shorten(d.From), shorten(d.To)))

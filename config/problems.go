@@ -3,13 +3,14 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -74,7 +75,7 @@ type names struct {
 }
 
 // wellFormed matches valid names. They are used in metric labels and in paths.
-var wellFormed = lazyregexp.New(`^[a-zA-Z0-9][-a-zA-Z0-9_.@]*$`)
+var wellFormed = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z0-9][-a-zA-Z0-9_.@]*$`) })
 
 const maxName = 253
 
@@ -94,7 +95,7 @@ func (p *problems) addNames(kind, list string, all []string) names {
 		case taken:
 			p.add(field, fmt.Errorf("%q is already the name of %s[%d]: names must be unique", name, list, first))
 			continue
-		case len(name) > maxName || !wellFormed.MatchString(name):
+		case len(name) > maxName || !wellFormed().MatchString(name):
 			p.add(field, fmt.Errorf("%q: want letters, digits, -, _, . and @, beginning with a letter or digit, at most %d of them",
 				shorten(name), maxName))
 		}

@@ -7,15 +7,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -134,12 +135,14 @@ func bindable(path string) error {
 // The packaged units have systemd create their directories just before the first start.
 var (
 	packagedUnit    = "/usr/lib/systemd/system/kuberelay.service"
-	unitDirectories = lazyregexp.New(`^/(run|var/log)/kuberelay(/[^/]+)?$`)
+	unitDirectories = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^/(run|var/log)/kuberelay(/[^/]+)?$`)
+	})
 )
 
 func creatable(path string) error {
 	err := fileperm.Creatable(path)
-	if errors.Is(err, fs.ErrNotExist) && unitDirectories.MatchString(filepath.Dir(path)) {
+	if errors.Is(err, fs.ErrNotExist) && unitDirectories().MatchString(filepath.Dir(path)) {
 		if _, err := os.Stat(packagedUnit); err == nil {
 			return nil
 		}

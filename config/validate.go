@@ -62,7 +62,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	}
 	p.addFields("webhook", c.Webhook.Validate())
 	c.index().validateOnRequest(p)
-	if c.Installation != "" && !wellFormed.MatchString(c.Installation) {
+	if c.Installation != "" && !wellFormed().MatchString(c.Installation) {
 		p.add("installation", fmt.Errorf("%q: want letters, digits, -, _, . and @, beginning with a letter or digit",
 			shorten(c.Installation)))
 	}

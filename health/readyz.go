@@ -3,9 +3,9 @@ package health
 import (
 	"bytes"
 	"net/http"
+	"regexp"
 	"strings"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"sync"
 )
 
 const (
@@ -67,9 +67,9 @@ func failedChecks(body []byte) []string {
 	return names
 }
 
-var namePattern = lazyregexp.New(`^[\w./:-]+$`)
+var namePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w./:-]+$`) })
 
 // validName reports whether a check name or UID from a server is safe to log.
 func validName(b []byte) bool {
-	return len(b) <= maxCheckName && namePattern.Match(b)
+	return len(b) <= maxCheckName && namePattern().Match(b)
 }

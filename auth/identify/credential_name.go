@@ -5,22 +5,28 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
-// credentialForms has the syntax of each kind of credential name, as [Identity.ID] writes it.
-var credentialForms = map[revocable.Kind]struct {
-	form    *lazyregexp.Regexp // matches the part after the colon
+// credentialForm is the syntax of one kind of credential name.
+type credentialForm struct {
+	form    *regexp.Regexp // matches the part after the colon
 	example string
-}{
-	revocable.UID:         {lazyregexp.New(`^(0|[1-9][0-9]{0,9})$`), "uid:1001"},
-	revocable.Token:       {lazyregexp.New(`^[0-9a-f]{8}$`), "token:3fa9c1d2"},
-	revocable.Certificate: {lazyregexp.New(`^[0-9a-f]{1,64}(@[0-9a-f]{8})?$`), "certificate:1f00c3@9c41d2e0"},
-	revocable.OIDC:        {lazyregexp.New(`^https://([!-~]+)#([!#$&-*,-\[\]-~]|%[0-9A-F]{2})+$`), "oidc:https://login.example.org#7f3a"},
 }
+
+// credentialForms has the syntax of each kind of credential name, as [Identity.ID] writes it.
+var credentialForms = sync.OnceValue(func() map[revocable.Kind]credentialForm {
+	return map[revocable.Kind]credentialForm{
+		revocable.UID:         {regexp.MustCompile(`^(0|[1-9][0-9]{0,9})$`), "uid:1001"},
+		revocable.Token:       {regexp.MustCompile(`^[0-9a-f]{8}$`), "token:3fa9c1d2"},
+		revocable.Certificate: {regexp.MustCompile(`^[0-9a-f]{1,64}(@[0-9a-f]{8})?$`), "certificate:1f00c3@9c41d2e0"},
+		revocable.OIDC:        {regexp.MustCompile(`^https://([!-~]+)#([!#$&-*,-\[\]-~]|%[0-9A-F]{2})+$`), "oidc:https://login.example.org#7f3a"},
+	}
+})
 
 // maxCredentialName limits the length of a credential's name in bytes, because peers gossip these
 // names.
@@ -50,7 +56,7 @@ func CleanName(name string) string {
 // CheckCredentialName returns an error unless name is a well-formed name of a client credential.
 func CheckCredentialName(name string) error {
 	kind, id, _ := revocable.Name(name).Credential()
-	switch syntax := credentialForms[kind]; {
+	switch syntax := credentialForms()[kind]; {
 	case syntax.form == nil:
 		return errors.New("a client credential is a uid, a token, a certificate or an oidc subject")
 	case len(name) > maxCredentialName:

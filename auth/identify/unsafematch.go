@@ -2,10 +2,10 @@ package identify
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"sync"
 )
 
 const google = "https://accounts.google.com"
@@ -15,40 +15,40 @@ type publicIssuer struct {
 	// ownerClaims has the claims that can restrict a match to the tokens of one owner. A
 	// condition on such a claim does so if its value matches the claim's expression. The value
 	// of a pattern is matched as it is written, with its asterisks.
-	ownerClaims map[string]*lazyregexp.Regexp
+	ownerClaims map[string]*regexp.Regexp
 	// advice names the claims that the error message recommends.
 	advice string
 }
 
-var (
-	exact     = lazyregexp.New(`^[^*]+$`)
-	ownerPath = lazyregexp.New(`^[^*/]+(/|$)`)
+var publicIssuers = sync.OnceValue(func() map[string]publicIssuer {
+	exact := regexp.MustCompile(`^[^*]+$`)
+	ownerPath := regexp.MustCompile(`^[^*/]+(/|$)`)
 	// GitHub's subject is a list of keys and values in an order that the owner chooses. A colon in a value is escaped.
-	githubSubject = lazyregexp.New(`^([^*:]+:[^*:]+:)*((repo|repository):[^*/:]+/|repo:[^*/:@]+@|` +
+	githubSubject := regexp.MustCompile(`^([^*:]+:[^*:]+:)*((repo|repository):[^*/:]+/|repo:[^*/:@]+@|` +
 		`(repository_id|repository_owner|repository_owner_id|enterprise|enterprise_id):[^*:]+(:|$))`)
-)
 
-var publicIssuers = map[string]publicIssuer{
-	// job_workflow_ref and actor do not restrict the owner: a stranger's repository can call
-	// your workflow, or react to your comment.
-	"https://token.actions.githubusercontent.com": {map[string]*lazyregexp.Regexp{
-		"sub":        githubSubject,
-		"repository": ownerPath, "workflow_ref": ownerPath,
-		"repository_id": exact, "repository_owner": exact, "repository_owner_id": exact,
-		"enterprise": exact, "enterprise_id": exact,
-	}, "repository_id or repository_owner_id"},
-	"https://gitlab.com": {map[string]*lazyregexp.Regexp{
-		"sub":          lazyregexp.New(`^project_path:[^*/:]+/|^project_id:\d+(:|$)|^\d+$`),
-		"project_path": ownerPath, "namespace_path": ownerPath, "job_project_path": ownerPath,
-		"job_namespace_path": ownerPath, "groups_direct": ownerPath,
-		"project_id": exact, "namespace_id": exact, "job_project_id": exact, "job_namespace_id": exact, "email": exact,
-	}, "project_id or namespace_id"},
-	// A pattern for a company's email addresses does not restrict the owner: a private Google
-	// account can have such an address, and keep it after leaving the company.
-	google: {map[string]*lazyregexp.Regexp{
-		"sub": exact, "hd": exact, "email": lazyregexp.New(`^[^*]+$|@[^*@]+\.iam\.gserviceaccount\.com$`),
-	}, "hd, which is your Workspace domain, or sub"},
-}
+	return map[string]publicIssuer{
+		// job_workflow_ref and actor do not restrict the owner: a stranger's repository can call
+		// your workflow, or react to your comment.
+		"https://token.actions.githubusercontent.com": {map[string]*regexp.Regexp{
+			"sub":        githubSubject,
+			"repository": ownerPath, "workflow_ref": ownerPath,
+			"repository_id": exact, "repository_owner": exact, "repository_owner_id": exact,
+			"enterprise": exact, "enterprise_id": exact,
+		}, "repository_id or repository_owner_id"},
+		"https://gitlab.com": {map[string]*regexp.Regexp{
+			"sub":          regexp.MustCompile(`^project_path:[^*/:]+/|^project_id:\d+(:|$)|^\d+$`),
+			"project_path": ownerPath, "namespace_path": ownerPath, "job_project_path": ownerPath,
+			"job_namespace_path": ownerPath, "groups_direct": ownerPath,
+			"project_id": exact, "namespace_id": exact, "job_project_id": exact, "job_namespace_id": exact, "email": exact,
+		}, "project_id or namespace_id"},
+		// A pattern for a company's email addresses does not restrict the owner: a private Google
+		// account can have such an address, and keep it after leaving the company.
+		google: {map[string]*regexp.Regexp{
+			"sub": exact, "hd": exact, "email": regexp.MustCompile(`^[^*]+$|@[^*@]+\.iam\.gserviceaccount\.com$`),
+		}, "hd, which is your Workspace domain, or sub"},
+	}
+})
 
 // userEditableClaims are the claims that people can set for themselves at many issuers, and that need
 // not be unique (OpenID Connect Core 1.0 §5.7).
@@ -106,7 +106,7 @@ func (m *OIDCMatch) CheckOwner(issuers []IssuerConfig) error {
 }
 
 func (r *rule) checkOwner() error {
-	public, isPublic := publicIssuers[r.settings.URL]
+	public, isPublic := publicIssuers()[r.settings.URL]
 	if !isPublic || slices.ContainsFunc(r.conditions, public.restrictsOwner) {
 		return nil
 	}

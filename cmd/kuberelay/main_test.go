@@ -39,7 +39,7 @@ func TestPackageInitializationStaysSmall(t *testing.T) {
 			t.Fatalf("the trace has none of the %s:\n%s", i.of, trace)
 		}
 		if i.allocations > i.maxAllocations || i.bytes > i.maxBytes {
-			t.Errorf("%s exceed %d allocations or %d bytes: compute values on first use, with sync.OnceValue or lazyregexp.New\n%s",
+			t.Errorf("%s exceed %d allocations or %d bytes: compute values on first use, with sync.OnceValue\n%s",
 				i.of, i.maxAllocations, i.maxBytes, i.largest)
 		}
 	}

@@ -3,8 +3,10 @@ package doctor
 import (
 	"crypto/x509"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
@@ -13,7 +15,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/status/diagnosis"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -27,7 +28,9 @@ const (
 
 // commandWithConfig matches the commands in advice that take --config. A command followed by "there" is
 // meant for another host. It works on text because some advice comes from the running process: see peering.Explain.
-var commandWithConfig = lazyregexp.New(`kuberelay (certificates|check|hosts (remove|undrain|update)|kubeconfig|rbac|reload|renew|revoke|serve|status|users (add|reissue))\b( there)?`)
+var commandWithConfig = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain|update)|kubeconfig|rbac|reload|renew|revoke|serve|status|users (add|reissue))\b( there)?`)
+})
 
 // withConfigFlag adds --config to the commands in advice, unless the default file was examined.
 func (d *doctor) withConfigFlag(found []Finding) []Finding {
@@ -35,7 +38,7 @@ func (d *doctor) withConfigFlag(found []Finding) []Finding {
 		return found
 	}
 	for i := range found {
-		found[i].Do = commandWithConfig.ReplaceAllStringFunc(found[i].Do, func(words string) string {
+		found[i].Do = commandWithConfig().ReplaceAllStringFunc(found[i].Do, func(words string) string {
 			if strings.HasSuffix(words, " there") {
 				return words
 			}

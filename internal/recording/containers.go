@@ -3,6 +3,7 @@ package recording
 import (
 	"bytes"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -12,8 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/yaml"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Container is what a container runs. The JSON names are those of Kubernetes.
@@ -58,7 +57,9 @@ func ReadPod(contentType string, body []byte) (pod Pod, err error) {
 	return pod, err
 }
 
-var ephemeralPath = lazyregexp.New(`^/spec/ephemeralContainers(/(-|\d+))?$`)
+var ephemeralPath = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^/spec/ephemeralContainers(/(-|\d+))?$`)
+})
 
 // readJSONPatch understands only operations that add whole containers. Any other operation could
 // change what the containers run.
@@ -72,7 +73,7 @@ func (p *Pod) readJSONPatch(body []byte) error {
 		return err
 	}
 	for _, o := range operations {
-		path := ephemeralPath.FindStringSubmatch(o.Path)
+		path := ephemeralPath().FindStringSubmatch(o.Path)
 		list := o.Value.Raw
 		switch {
 		case o.Op == "test":

@@ -10,12 +10,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
@@ -87,7 +88,7 @@ type line struct {
 
 var (
 	errEntry = errors.New("is no entry")
-	validID  = lazyregexp.New(`^[0-9A-Za-z-]{1,64}$`) // an ID becomes a file's name
+	validID  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`) }) // an ID becomes a file's name
 )
 
 func (l *line) parse() {
@@ -98,7 +99,7 @@ func (l *line) parse() {
 		l.err = errEntry
 	case l.Version > FormatVersion:
 		l.err = fmt.Errorf("has format version %d: use the kuberelay that wrote it", l.Version)
-	case l.Event != eventRemove && (l.Session == nil || !validID.MatchString(l.Session.ID)):
+	case l.Event != eventRemove && (l.Session == nil || !validID().MatchString(l.Session.ID)):
 		l.err = errEntry
 	}
 	if l.err != nil {

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // channel is one of the streams of an exec session, identified by its number in a WebSocket message.
@@ -74,11 +75,13 @@ const (
 	extensionsField = "Sec-Websocket-Extensions"
 )
 
-var knownProtocol = lazyregexp.New(`^(?:(?:v([2-5])\.)?(base64\.)?channel\.k8s\.io)?$`)
+var knownProtocol = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:(?:v([2-5])\.)?(base64\.)?channel\.k8s\.io)?$`)
+})
 
 // parseProtocol reports false for a sub-protocol that cannot be recorded. An empty name means version 1.
 func parseProtocol(webSocket bool, name string) (protocol, bool) {
-	match := knownProtocol.FindStringSubmatch(name)
+	match := knownProtocol().FindStringSubmatch(name)
 	if match == nil {
 		return protocol{}, false
 	}

@@ -3,8 +3,10 @@ package accesscontrol
 import (
 	"errors"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -12,7 +14,6 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
@@ -174,10 +175,10 @@ func (s shared) auditComplete(tunnel []audit.Annotation) {
 	_ = log.Write(&e) // the log counts and reports errors itself
 }
 
-var filePath = lazyregexp.New(`([\s"'=])\.*/[^\s"':,]+`)
+var filePath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`([\s"'=])\.*/[^\s"':,]+`) })
 
 // withoutPaths removes the paths of this host's files from a text. They belong in kuberelay's log only.
-func withoutPaths(text string) string { return filePath.ReplaceAllString(text, "$1[path]") }
+func withoutPaths(text string) string { return filePath().ReplaceAllString(text, "$1[path]") }
 
 // mutates reports whether the request may change something, which is true of everything but reads.
 func (s shared) mutates() bool {

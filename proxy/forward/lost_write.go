@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"regexp"
+	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/proxy/localreply"
 )
 
@@ -104,7 +105,9 @@ func (w *Write) Lost() *Failure {
 
 // transportError matches the text of an [httpclient.Error] for a request that was sent. It is only for hosts of
 // v0.15.0, which send no [hosts.UnansweredHeader].
-var transportError = lazyregexp.New(`:\d+, (write|response header)[: ]`)
+var transportError = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`:\d+, (write|response header)[: ]`)
+})
 
 // lostAtHost returns the failure that a response stands for, if a kuberelay host has lost the real one.
 func lostAtHost(resp *http.Response) *Failure {
@@ -129,7 +132,7 @@ func unanswered(h http.Header, message string) bool {
 	if value := firstValue(h, hosts.UnansweredHeader); value != "" {
 		return value == "true"
 	}
-	return transportError.MatchString(message)
+	return transportError().MatchString(message)
 }
 
 // BeginRetry counts the retry of a lost write, which needs no retry budget. It returns false if the retry is

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/steering"
@@ -17,7 +18,9 @@ import (
 // also returns a bare "rpc error", but the API server reports that after "Internal error occurred".
 //
 // Source: go.etcd.io/etcd, api/v3rpc/rpctypes; k8s.io/apiserver, pkg/storage/errors and pkg/storage/etcd3.
-var fromEtcd = lazyregexp.New(`etcdserver: |could not be completed at this time|^rpc error: code = `)
+var fromEtcd = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`etcdserver: |could not be completed at this time|^rpc error: code = `)
+})
 
 func containsAny(body []byte, texts []string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(body, []byte(text)) })
@@ -40,7 +43,7 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	e = x.attempt.readServerError()
 	body := peekBody(resp) // it has arrived by now
 	switch {
-	case !failedAdmission(e) && fromEtcd.MatchString(e.Message):
+	case !failedAdmission(e) && fromEtcd().MatchString(e.Message):
 		x.Cluster.Health.StorageFailed(x.attempt.ID())
 		return e, false
 	case !failedAdmission(e) && expired,
@@ -79,13 +82,13 @@ func (r *Request) comparable() bool {
 }
 
 // urlQuery matches the query of a URL in a message. That of an exec has the command, which may contain a secret.
-var urlQuery = lazyregexp.New(`\?[^\s"]+`)
+var urlQuery = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\?[^\s"]+`) })
 
 // newServerError reads the message from the start of a body: a Status as JSON or protobuf, or plain text.
 func newServerError(code int, body []byte) steering.ServerError {
 	const maxMessage = 300
 	text := cmp.Or(statusMessage(body), string(body))
-	text = urlQuery.ReplaceAllString(strings.TrimSpace(text), "")
+	text = urlQuery().ReplaceAllString(strings.TrimSpace(text), "")
 	return steering.ServerError{Code: code, Message: message.Cut(message.OneLine(text), maxMessage)}
 }
 
@@ -116,5 +119,6 @@ func execError(frames []byte) *steering.ServerError {
 // if the pod lacks the container or the command.
 //
 // Source: k8s.io/client-go, transport/spdy/spdy.go; k8s.io/kubernetes, pkg/kubelet/server/server.go.
-var kubeletFailure = lazyregexp.New(
-	`^Internal error occurred: (error sending request|unable to upgrade connection: (Unauthorized|Forbidden))`)
+var kubeletFailure = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^Internal error occurred: (error sending request|unable to upgrade connection: (Unauthorized|Forbidden))`)
+})

@@ -3,9 +3,10 @@ package forward
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
 	"strings"
+	"sync"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/protofield"
 )
 
@@ -34,11 +35,13 @@ func statusMessage(body []byte) string {
 }
 
 // openString matches a colon and a JSON string, up to its closing quote or an incomplete escape.
-var openString = lazyregexp.New(`^\s*:\s*("(?:[^"\\]|\\[^u]|\\u[[:xdigit:]]{4})*)`)
+var openString = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\s*:\s*("(?:[^"\\]|\\[^u]|\\u[[:xdigit:]]{4})*)`)
+})
 
 // stringAfterKey decodes as much of a JSON member's value as there is. It returns "" unless that is a string.
 func stringAfterKey(rest []byte) (value string) {
-	if match := openString.FindSubmatch(rest); match != nil {
+	if match := openString().FindSubmatch(rest); match != nil {
 		_ = json.Unmarshal([]byte(string(match[1])+`"`), &value) // an error leaves it empty
 	}
 	return value

@@ -193,7 +193,7 @@ func (x *exchange) endExecSteering() {
 	}
 	switch {
 	case x.attempt.tunnelError != nil:
-		if kubeletFailure.MatchString(x.attempt.tunnelError.Message) {
+		if kubeletFailure().MatchString(x.attempt.tunnelError.Message) {
 			x.noteError(*x.attempt.tunnelError)
 		}
 		x.noteResult(false, true)

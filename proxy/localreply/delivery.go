@@ -2,13 +2,14 @@ package localreply
 
 import (
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -18,8 +19,12 @@ import (
 
 // Any prefix may come before these paths, such as /clusters/NAME.
 var (
-	discoveryPath = lazyregexp.New(`/(version|apis?|api/v1|apis/[^/]+/[^/]+|openapi/v.*)/?$`)
-	resourcePath  = lazyregexp.New(`/(api/v1|apis/[^/]+/[^/]+)/[^/]`)
+	discoveryPath = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`/(version|apis?|api/v1|apis/[^/]+/[^/]+|openapi/v.*)/?$`)
+	})
+	resourcePath = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`/(api/v1|apis/[^/]+/[^/]+)/[^/]`)
+	})
 )
 
 // maxMatchedPath limits the work that a refused request can cause.
@@ -28,7 +33,7 @@ const maxMatchedPath = 512
 // isDiscovery reports whether path is a discovery, version or OpenAPI endpoint. It is false for an object
 // that happens to have a name such as "api".
 func isDiscovery(path string) bool {
-	return len(path) <= maxMatchedPath && discoveryPath.MatchString(path) && !resourcePath.MatchString(path)
+	return len(path) <= maxMatchedPath && discoveryPath().MatchString(path) && !resourcePath().MatchString(path)
 }
 
 // To returns the response in a form that the client of r shows. Where the client would drop the

@@ -9,8 +9,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/term"
 
@@ -18,21 +20,22 @@ import (
 	"github.com/kuberelay/kuberelay/cli/internal/connection"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/workstation/enroll"
 	"github.com/kuberelay/kuberelay/internal/workstation/login"
 )
 
 // clusterSuffix matches a URL whose path is /clusters/NAME.
-var clusterSuffix = lazyregexp.New(`(://[^/]+)/clusters/[^/?#]+/?$`)
+var clusterSuffix = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(://[^/]+)/clusters/[^/?#]+/?$`)
+})
 
 // hostOf parses a host's URL. The scheme is optional, and a trailing /clusters/NAME is ignored.
 func hostOf(text string) (*enroll.Host, error) {
 	if !strings.Contains(text, "://") {
 		text = "https://" + text
 	}
-	u, err := hosts.ParseURL(clusterSuffix.ReplaceAllString(text, "$1"))
+	u, err := hosts.ParseURL(clusterSuffix().ReplaceAllString(text, "$1"))
 	if err != nil {
 		return nil, fmt.Errorf("the argument %w", err)
 	}

@@ -1,18 +1,20 @@
 package secret
 
 import (
+	"regexp"
 	"strings"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"sync"
 )
 
 // known matches the secrets that can be recognised by their form.
-var known = lazyregexp.New(`kuberelay_[\w-]{20,}` + // from "kuberelay token"; see isMetric
-	`|kuberelay-m1\.[\w.-]+` + // from "kuberelay credential"
-	`|eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*` + // a JWT: an ID token, or a service account's
-	`|(?:^|\s)[A-Za-z0-9+/]{43}=\B` + // from "kuberelay gossip-key"
-	`|AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+` + // for recordings
-	`|-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*)`)
+var known = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`kuberelay_[\w-]{20,}` + // from "kuberelay token"; see isMetric
+		`|kuberelay-m1\.[\w.-]+` + // from "kuberelay credential"
+		`|eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*` + // a JWT: an ID token, or a service account's
+		`|(?:^|\s)[A-Za-z0-9+/]{43}=\B` + // from "kuberelay gossip-key"
+		`|AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+` + // for recordings
+		`|-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*)`)
+})
 
 // isMetric reports whether a text that begins like a token is the name of a metric or a file. Only one
 // token in five billion has no upper-case letter.
@@ -23,7 +25,7 @@ func isMetric(text string) bool {
 // Scrub returns a text with [Redacted] in the place of each secret of a known form: kuberelay's
 // own tokens and keys, JWTs, and private keys.
 func Scrub(text string) string {
-	return known.ReplaceAllStringFunc(text, func(found string) string {
+	return known().ReplaceAllStringFunc(text, func(found string) string {
 		if isMetric(found) {
 			return found
 		}
@@ -32,14 +34,16 @@ func Scrub(text string) string {
 }
 
 var (
-	word = lazyregexp.New(`[\w+=.~-]{16,}`)
-	run  = lazyregexp.New(`[A-Za-z0-9]{16,}|[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}`)
+	word = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[\w+=.~-]{16,}`) })
+	run  = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`[A-Za-z0-9]{16,}|[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}`)
+	})
 )
 
 // looksGenerated reports whether a word looks generated: it has a UUID, or a long run of letters and
 // digits.
 func looksGenerated(word string) bool {
-	for _, r := range run.FindAllString(word, -1) {
+	for _, r := range run().FindAllString(word, -1) {
 		if strings.ContainsAny(r, "0123456789") && strings.ToLower(r) != strings.ToUpper(r) {
 			return true
 		}
@@ -53,11 +57,11 @@ func looksGenerated(word string) bool {
 func ScrubTyped(text string, names ...string) string {
 	text = Scrub(text)
 	for _, name := range names {
-		for _, typed := range word.FindAllString(name, -1) {
+		for _, typed := range word().FindAllString(name, -1) {
 			if !looksGenerated(typed) {
 				continue
 			}
-			text = word.ReplaceAllStringFunc(text, func(found string) string {
+			text = word().ReplaceAllStringFunc(text, func(found string) string {
 				if strings.HasPrefix(typed, strings.TrimRight(found, ".")) {
 					return Redacted
 				}

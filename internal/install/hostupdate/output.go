@@ -2,11 +2,12 @@ package hostupdate
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -45,12 +46,12 @@ func (o *remoteOutput) flush() {
 
 // base64Word matches what may be a line of a bundle, or a piece of one. A shorter piece reveals nothing, and an
 // ordinary word of that length could occur in a large bundle by chance.
-var base64Word = lazyregexp.New(`[A-Za-z0-9+/]{8,}={0,2}`)
+var base64Word = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[A-Za-z0-9+/]{8,}={0,2}`) })
 
 // forDisplay returns a line of another host's output as indented text that is safe for a terminal; "" if it is empty.
 // It redacts the bundle: a remote shell that takes its input for commands quotes each line in an error.
 func forDisplay(line, bundle []byte) string {
-	redacted := base64Word.ReplaceAllStringFunc(string(line), func(word string) string {
+	redacted := base64Word().ReplaceAllStringFunc(string(line), func(word string) string {
 		if bytes.Contains(bundle, []byte(word)) {
 			return secret.Redacted
 		}

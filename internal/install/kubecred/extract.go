@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -15,7 +17,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -95,11 +96,11 @@ func loadSource(path, contextName string, read, readNamed readFunc) (*Source, er
 	return newSource(k, contextName, func(string) readFunc { return readNamed })
 }
 
-var syntaxError = lazyregexp.New(`yaml: (line \d+)`)
+var syntaxError = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`yaml: (line \d+)`) })
 
 // parseProblem explains an error of clientcmd, whose own text may quote a secret.
 func parseProblem(err error) string {
-	switch line := syntaxError.FindStringSubmatch(err.Error()); {
+	switch line := syntaxError().FindStringSubmatch(err.Error()); {
 	case line != nil:
 		return "it has a syntax error near " + line[1]
 	case strings.Contains(err.Error(), "base64"):

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"sync"
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -37,12 +38,14 @@ func ReadContext(kubeconfig clientcmd.ClientConfig, name string) (*api.Config, s
 
 // loadError matches clientcmd's error about one file, which does not wrap its cause. The groups are the
 // path and, if the file could not be read at all, the failed operation.
-var loadError = lazyregexp.New(`error loading config file "(.*?)": (open |read )?`)
+var loadError = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`error loading config file "(.*?)": (open |read )?`)
+})
 
 // ExplainLoadError adds advice to an error of clientcmd. It replaces the text of a parse error, which may
 // print a Go type or quote a secret.
 func ExplainLoadError(err error) error {
-	for _, match := range loadError.FindAllStringSubmatch(err.Error(), -1) {
+	for _, match := range loadError().FindAllStringSubmatch(err.Error(), -1) {
 		path := match[1]
 		operation := match[2]
 		if operation == "" {

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
@@ -14,7 +16,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // emptyBundle returns a bundle for no host yet, which has only the configuration. text is the content of that file,
@@ -187,7 +188,9 @@ func (b *bundle) leavesOut(path string) bool {
 	return slices.Contains(b.Damaged, name)
 }
 
-var loopbackServer = lazyregexp.New(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
+var loopbackServer = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
+})
 
 // warnings returns what the operator has to do on the new host.
 func (b *bundle) warnings() (all []string) {
@@ -207,7 +210,7 @@ func (b *bundle) contentWarnings() (all []string) {
 		if embedsCAKey(f.Content) {
 			all = append(all, fmt.Sprintf("%s has a private key in certificate-authority-data, and the bundle contains it: remove the key on all hosts", f.Name))
 		}
-		if !isLoopback(b.Address) && loopbackServer.Match(f.Content) {
+		if !isLoopback(b.Address) && loopbackServer().Match(f.Content) {
 			all = append(all, fmt.Sprintf("%s names an API server at a loopback address: unless each host has one there, change the address on all hosts", f.Name))
 		}
 	}

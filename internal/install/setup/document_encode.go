@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -134,7 +135,7 @@ func (d *document) rescueComments(lines []string) {
 }
 
 // numberedHash matches a # as commentsIn has numbered it. U+E000 is a character for private use.
-var numberedHash = lazyregexp.New("#\uE000[0-9]+\uE000")
+var numberedHash = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("#\uE000[0-9]+\uE000") })
 
 // commentsIn returns the comment of each line of a document, or "". A # begins a comment unless it is a part
 // of a value. To learn that for all of them at once, it parses a copy in which each # has a number.
@@ -166,7 +167,7 @@ func commentsIn(lines []string) []string {
 	}
 	inValue := map[string]bool{}
 	node{tree}.walk(func(n node) {
-		for _, numbered := range numberedHash.FindAllString(n.Value, -1) {
+		for _, numbered := range numberedHash().FindAllString(n.Value, -1) {
 			inValue[numbered] = true
 		}
 	})

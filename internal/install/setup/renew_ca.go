@@ -7,7 +7,9 @@ import (
 	"encoding/pem"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"sync"
 
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -15,7 +17,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -174,7 +175,9 @@ func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.
 	}
 }
 
-var pemCertificate = lazyregexp.New(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----[ \t\r]*\n?`)
+var pemCertificate = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----[ \t\r]*\n?`)
+})
 
 // withSuccessor rewrites a PEM bundle: it puts successor first, and drops every certificate that has a
 // former CA's key. Comments and other blocks stay. trusted reports whether the bundle had such a
@@ -185,7 +188,7 @@ func withSuccessor(text []byte, successor *x509.Certificate, former []*x509.Cert
 			return bytes.Equal(f.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo)
 		})
 	}
-	others := pemCertificate.ReplaceAllFunc(text, func(block []byte) []byte {
+	others := pemCertificate().ReplaceAllFunc(text, func(block []byte) []byte {
 		if slices.ContainsFunc(pemcert.Parse(block), replaced) {
 			return nil
 		}

@@ -1,11 +1,11 @@
 package setup
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"sync"
 )
 
 // Team describes people who log in at an OpenID Connect issuer. The cluster sees each person's e-mail
@@ -23,14 +23,14 @@ type Team struct {
 type groupClient struct{ Name, Group string }
 
 // invalidInName matches characters that are valid in a group's name, but not in a client's.
-var invalidInName = lazyregexp.New(`[^a-z0-9]+`)
+var invalidInName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[^a-z0-9]+`) })
 
 // clients returns a client for each group, with a name that is derived from the group's and is not in taken.
 func (t Team) clients(taken []string) (all []groupClient) {
 	const longest = 50 // leaves room for a number
 	taken = slices.Clone(taken)
 	for _, group := range t.Groups {
-		base := invalidInName.ReplaceAllString(strings.ToLower(group), "-")
+		base := invalidInName().ReplaceAllString(strings.ToLower(group), "-")
 		if base = strings.Trim(base[:min(len(base), longest)], "-"); base == "" {
 			base = "group"
 		}

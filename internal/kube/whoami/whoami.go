@@ -8,11 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Post sends a JSON body to a cluster with one credential. If the parameter as is not nil, it impersonates
@@ -39,7 +40,9 @@ func IsGatewayRefusal(code int, body []byte) bool {
 const Remedy = "connect to the API servers directly, or through a gateway that passes the Impersonate-* headers on"
 
 // forbidden finds the user and the verb in the message of an API server's 403.
-var forbidden = lazyregexp.New(`User ("(?:[^"\\]|\\.)+") cannot (create|impersonate)`)
+var forbidden = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`User ("(?:[^"\\]|\\.)+") cannot (create|impersonate)`)
+})
 
 // User returns the name of the user that the cluster sees. SelfSubjectReview is v1 since Kubernetes
 // 1.28, and v1beta1 in 1.27. Older clusters forbid it to most users, and name them in the refusal.
@@ -67,7 +70,7 @@ func userIn(code int, body []byte) (string, error) {
 	if code == http.StatusUnauthorized {
 		return "", ErrRefused
 	}
-	refusal := forbidden.FindStringSubmatch(response.Message)
+	refusal := forbidden().FindStringSubmatch(response.Message)
 	if code == http.StatusForbidden && refusal != nil {
 		if refusal[2] == "impersonate" {
 			return "", ErrForbidden

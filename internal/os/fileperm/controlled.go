@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -21,14 +22,16 @@ type OwnerError struct{ path, user string }
 
 func (e *OwnerError) Error() string { return e.path + " belongs to the user " + e.user }
 
-var descriptorPath = lazyregexp.New(`^/dev/stdin$|^/(dev|proc/self)/fd/\d+$`)
+var descriptorPath = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/self)/fd/\d+$`)
+})
 
 // ControlledBy returns nil if a file exists, and only root, this process's user and the user with the ID owner
 // can change it or its path. Otherwise the error says who else can.
 //
 // Call it before reading the file, which could otherwise be replaced in between.
 func ControlledBy(path string, owner int) error {
-	if info, err := os.Stat(path); err == nil && descriptorPath.MatchString(path) {
+	if info, err := os.Stat(path); err == nil && descriptorPath().MatchString(path) {
 		// See proc_pid_fd(5). Other systems have no symlinks there.
 		target, err := os.Readlink(strings.Replace(path, "stdin", "fd/0", 1))
 		pipeByMode := err != nil && info.Mode()&fs.ModeNamedPipe != 0

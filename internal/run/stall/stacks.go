@@ -3,11 +3,11 @@ package stall
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"sync"
 )
 
 // maxDump bounds the size of the runtime's stack dump. It fits roughly ten thousand goroutines.
@@ -35,10 +35,10 @@ type stackGroup struct {
 }
 
 var (
-	header = lazyregexp.New(`^goroutine \d+.*\[(.*)\]:$`)
+	header = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^goroutine \d+.*\[(.*)\]:$`) })
 	// A line of code is indented and ends in an offset, which is left out,
 	// because it may differ between goroutines at the same place.
-	offset = lazyregexp.New(` \+0x[0-9a-f]+$`)
+	offset = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(` \+0x[0-9a-f]+$`) })
 )
 
 // summary shortens a dump from the runtime.
@@ -47,7 +47,7 @@ func summary(dump string, limit int) string {
 	total := 0
 	for one := range strings.SplitSeq(dump, "\n\n") {
 		first, rest, _ := strings.Cut(strings.TrimSpace(one), "\n")
-		m := header.FindStringSubmatch(first)
+		m := header().FindStringSubmatch(first)
 		if m == nil {
 			continue // cut off
 		}
@@ -93,7 +93,7 @@ func outline(stack string) string {
 	var b strings.Builder
 	for line := range strings.SplitSeq(stack, "\n") {
 		if code, indented := strings.CutPrefix(line, "\t"); indented {
-			b.WriteString(" " + offset.ReplaceAllString(code, ""))
+			b.WriteString(" " + offset().ReplaceAllString(code, ""))
 			continue
 		}
 		if b.Len() > 0 {

@@ -3,9 +3,9 @@ package kubeversion
 
 import (
 	"encoding/json"
+	"regexp"
 	"strconv"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"sync"
 )
 
 // Version is an API server's version. It is zero if the server does not report one.
@@ -27,9 +27,9 @@ func (v Version) AtLeast(major, minor uint) bool {
 var (
 	// release matches gitVersion. It allows only characters that are safe in logs, terminals and metric
 	// labels.
-	release = lazyregexp.New(`^v?(\d{1,3}\.\d{1,3})[-+.\w]{0,56}$`)
+	release = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^v?(\d{1,3}\.\d{1,3})[-+.\w]{0,56}$`) })
 	// minorRelease allows for the "33+" of builds with patches.
-	minorRelease = lazyregexp.New(`^(\d{1,3})\.(\d{1,3})\+?$`)
+	minorRelease = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d{1,3})\.(\d{1,3})\+?$`) })
 )
 
 // Parse reads version.Info of k8s.io/apimachinery. Since 1.33 it has fields for the
@@ -40,14 +40,14 @@ func Parse(body []byte) Version {
 		return Version{}
 	}
 	var program string
-	if m := release.FindStringSubmatch(info.GitVersion); m != nil {
+	if m := release().FindStringSubmatch(info.GitVersion); m != nil {
 		program = m[1]
 	} else if info.GitVersion != "" {
 		return Version{}
 	}
 	v := Version{Release: info.GitVersion}
 	for _, served := range []string{info.EmulationMajor + "." + info.EmulationMinor, info.Major + "." + info.Minor, program} {
-		if m := minorRelease.FindStringSubmatch(served); m != nil {
+		if m := minorRelease().FindStringSubmatch(served); m != nil {
 			major, _ := strconv.ParseUint(m[1], 10, 16) // three digits fit
 			minor, _ := strconv.ParseUint(m[2], 10, 16)
 			v.Major = uint(major)

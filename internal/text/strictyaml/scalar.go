@@ -7,13 +7,14 @@ import (
 	"math"
 	"math/big"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -180,14 +181,16 @@ func advise(err error, value string, secret bool) error {
 }
 
 // rfc3339 checks what package time is too lenient about (golang/go#54580).
-var rfc3339 = lazyregexp.New(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[-+]\d\d:\d\d)$`)
+var rfc3339 = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[-+]\d\d:\d\d)$`)
+})
 
 func setTime(n *yaml.Node, v reflect.Value, secret bool) error {
 	text := strings.Replace(n.Value, " ", "T", 1)            // RFC 3339 allows a blank, and date --rfc-3339 prints one
 	if clock, zone, found := strings.Cut(text, " "); found { // Ruby writes another before the zone
 		text = clock + zone
 	}
-	if rfc3339.MatchString(text+"Z") && !secret {
+	if rfc3339().MatchString(text+"Z") && !secret {
 		return fmt.Errorf("%s has no time zone: add one, such as Z for UTC; if a tool such as Ansible has dropped it, put the time in quotes there",
 			describe(n, secret))
 	}
@@ -195,7 +198,7 @@ func setTime(n *yaml.Node, v reflect.Value, secret bool) error {
 	t = t.UTC()
 	isText := n.Tag == stringTag || n.Tag == timeTag
 	yearInRange := t.Year() >= 0 && t.Year() <= 9999
-	if err != nil || !rfc3339.MatchString(text) || !isText || !yearInRange {
+	if err != nil || !rfc3339().MatchString(text) || !isText || !yearInRange {
 		return fmt.Errorf("want %s, found %s", wanted(v.Type()), describe(n, secret))
 	}
 	v.Set(reflect.ValueOf(t))

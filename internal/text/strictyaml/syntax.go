@@ -6,38 +6,42 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // Patterns for the errors of package yaml, which are plain text.
 var (
-	syntaxLine    = lazyregexp.New(`^yaml: line (\d+): `)
-	unknownAnchor = lazyregexp.New(`^yaml: unknown anchor '(.*)' referenced`)
+	syntaxLine    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^yaml: line (\d+): `) })
+	unknownAnchor = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^yaml: unknown anchor '(.*)' referenced`)
+	})
 	// fromParser matches the errors of parserc.go. Many of the scanner's begin with the same words.
-	fromParser = lazyregexp.New(`^(did not find expected (key|node content|<|'[-,]')|found (duplicate %|incompatible YAML|undefined tag))`)
+	fromParser = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(did not find expected (key|node content|<|'[-,]')|found (duplicate %|incompatible YAML|undefined tag))`)
+	})
 )
 
 func syntaxProblem(data []byte, err error) *Problem {
 	p := &Problem{Line: 1, Column: 1}
 	text := err.Error()
-	if m := unknownAnchor.FindStringSubmatch(text); m != nil {
+	if m := unknownAnchor().FindStringSubmatch(text); m != nil {
 		before, _, _ := bytes.Cut(data, []byte("*"+m[1])) // it may be in a comment, or begin a longer name
 		p.Line = cmp.Or(firstFailingLine(data, err), 1+bytes.Count(before, []byte("\n")))
 		p.Err = errors.New("the alias (*name) has no anchor (&name) before it: " +
 			"add the anchor, or put a value that begins with * in quotes")
 		return p
 	}
-	if m := syntaxLine.FindStringSubmatch(text); m != nil {
+	if m := syntaxLine().FindStringSubmatch(text); m != nil {
 		p.Line, _ = strconv.Atoi(m[1]) // an overflow would only misplace the message
 		text = text[len(m[0]):]
-		if fromParser.MatchString(text) {
+		if fromParser().MatchString(text) {
 			p.Line++ // yaml's parser, unlike its scanner, counts lines from 0
 		}
 		p.Line = min(p.Line, 1+bytes.Count(bytes.TrimSuffix(data, []byte("\n")), []byte("\n")))

@@ -2,26 +2,31 @@ package strictyaml
 
 import (
 	"math/big"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 var (
 	// longDuration matches a duration that starts with a unit that package time lacks, such as 90d or 1d12h.
-	longDuration = lazyregexp.New(`^(\d{1,5}(?:\.\d{1,3})?) ?(d|days?|w|weeks?|y|years?)(\d[\d.hms]{0,12})?$`)
-	hoursOf      = map[byte]int64{'d': 24, 'w': 7 * 24, 'y': 365 * 24}
+	longDuration = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(\d{1,5}(?:\.\d{1,3})?) ?(d|days?|w|weeks?|y|years?)(\d[\d.hms]{0,12})?$`)
+	})
+	hoursOf = map[byte]int64{'d': 24, 'w': 7 * 24, 'y': 365 * 24}
 
 	// scaledNumber matches a number with underscores, an exponent, or a Kubernetes quantity suffix. It
 	// rejects a leading zero, which may be meant as octal.
-	scaledNumber = lazyregexp.New(`^((?:0|[1-9][\d_]{0,25})(?:\.\d{1,9})?(?:[eE]\+?\d\d?)?) ?(?:([kKMGT])(i?))?B?$`)
+	scaledNumber = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^((?:0|[1-9][\d_]{0,25})(?:\.\d{1,9})?(?:[eE]\+?\d\d?)?) ?(?:([kKMGT])(i?))?B?$`)
+	})
 )
 
 // inHours converts a duration such as 90d to the accepted form, 2160h. It returns "" for any other text.
 func inHours(text string) string {
-	m := longDuration.FindStringSubmatch(text)
+	m := longDuration().FindStringSubmatch(text)
 	if m == nil {
 		return ""
 	}
@@ -37,7 +42,7 @@ func inHours(text string) string {
 
 // inDigits converts an integer such as 10G to plain digits. It returns "" for any other text.
 func inDigits(text string) string {
-	m := scaledNumber.FindStringSubmatch(text)
+	m := scaledNumber().FindStringSubmatch(text)
 	if m == nil {
 		return ""
 	}

@@ -4,9 +4,9 @@ package wildcard
 
 import (
 	"errors"
+	"regexp"
 	"strings"
-
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
+	"sync"
 )
 
 // Match reports whether pattern matches all of name.
@@ -33,11 +33,13 @@ func Match(pattern, name string) bool {
 }
 
 // unsupportedSyntax matches regular expression and shell glob syntax.
-var unsupportedSyntax = lazyregexp.New(`^\^|\$$|[?\[\]{}\\]|\*\*|\(.*\|.*\)|(^|[-/:@])\.[*+]`)
+var unsupportedSyntax = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\^|\$$|[?\[\]{}\\]|\*\*|\(.*\|.*\)|(^|[-/:@])\.[*+]`)
+})
 
 // Check returns an error for a pattern that is empty or written in another syntax.
 func Check(pattern string) error {
-	switch found := unsupportedSyntax.FindString(pattern); {
+	switch found := unsupportedSyntax().FindString(pattern); {
 	case pattern == "":
 		return errors.New("is empty: enter a pattern such as refs/tags/v*")
 	case found != "":

@@ -11,14 +11,15 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
@@ -28,7 +29,7 @@ const firstPort, ports = 20000, 10000
 const loopback = "127.0.0.1"
 
 // notInUnit matches the characters of a context name that are replaced in a unit name.
-var notInUnit = lazyregexp.New(`[^A-Za-z0-9_]+`)
+var notInUnit = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[^A-Za-z0-9_]+`) })
 
 // Proxy is the proxy for one context. Its JSON is stored, and later releases read it.
 type Proxy struct {
@@ -144,7 +145,7 @@ func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, er
 	// Include the path, because different kubeconfigs often use the same context name.
 	sum := sha256.Sum256([]byte(p.Kubeconfig + "\x00" + p.Original))
 	if p.Unit == "" {
-		name := strings.Trim(notInUnit.ReplaceAllString(p.Original, "-"), "-")
+		name := strings.Trim(notInUnit().ReplaceAllString(p.Original, "-"), "-")
 		p.Unit = fmt.Sprintf("%s%s-%x", unitPrefix, name[max(0, len(name)-40):], sum[:4])
 	}
 	if p.Port, err = u.port(ctx, before, r.Port, int(binary.BigEndian.Uint16(sum[:])), others); err != nil {

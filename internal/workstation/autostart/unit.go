@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // The templates are copies of those in systemd/user, which go:embed cannot reach.
@@ -37,7 +38,7 @@ var inherited = []string{
 }
 
 // plainPath matches paths that ExecStart= takes as they are.
-var plainPath = lazyregexp.New(`^[A-Za-z0-9/._+-]+$`)
+var plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+-]+$`) })
 
 // socketUnit returns the text of p's socket unit.
 func socketUnit(p Proxy) []byte {
@@ -60,7 +61,7 @@ func serviceUnit(p Proxy, program string, files []string) []byte {
 	} else {
 		environment.WriteString("Environment=" + quote("KUBECONFIG="+strings.Join(files, string(filepath.ListSeparator))) + "\n")
 	}
-	if !plainPath.MatchString(program) {
+	if !plainPath().MatchString(program) {
 		// systemd refuses quotes and backslashes in a program's path, however they are
 		// escaped. exec keeps the process ID, to which the socket is passed.
 		program = "/bin/sh -c " + argument(`exec "$0" "$@"`) + " " + argument(program)

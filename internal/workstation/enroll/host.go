@@ -11,14 +11,15 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -74,9 +75,9 @@ func sanitize(text string) string { return message.Cut(message.OneLine(text), 40
 
 // These patterns validate values from a host, which are shown on a terminal and written to a kubeconfig.
 var (
-	visible     = lazyregexp.New(`^[!-~]{1,500}$`)
-	scope       = lazyregexp.New(`^[-\w.:/]{1,200}$`)
-	clusterName = lazyregexp.New(`^[a-zA-Z0-9][-\w.@]{0,252}$`)
+	visible     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[!-~]{1,500}$`) })
+	scope       = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[-\w.:/]{1,200}$`) })
+	clusterName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z0-9][-\w.@]{0,252}$`) })
 )
 
 // Logins asks the host, without a credential, where its users log in. On success, it returns at least one login.
@@ -90,8 +91,8 @@ func (h *Host) Logins(ctx context.Context) ([]hosts.Login, error) {
 	}
 	var offered hosts.Logins
 	malformed := func(l hosts.Login) bool {
-		return !strings.HasPrefix(l.Issuer, "https://") || !visible.MatchString(l.Issuer) || !visible.MatchString(l.ClientID) ||
-			slices.ContainsFunc(l.Scopes, func(s string) bool { return !scope.MatchString(s) })
+		return !strings.HasPrefix(l.Issuer, "https://") || !visible().MatchString(l.Issuer) || !visible().MatchString(l.ClientID) ||
+			slices.ContainsFunc(l.Scopes, func(s string) bool { return !scope().MatchString(s) })
 	}
 	decoded := a.code == http.StatusOK && json.Unmarshal(a.body, &offered) == nil
 	if !decoded || len(offered.Logins) == 0 || slices.ContainsFunc(offered.Logins, malformed) {
@@ -112,7 +113,7 @@ func (h *Host) clusters(ctx context.Context, token secret.String) ([]hosts.Clust
 	}
 	var list hosts.Clusters
 	malformed := func(c hosts.Cluster) bool {
-		return !clusterName.MatchString(c.Name) || c.Port < 0 || c.Port > math.MaxUint16
+		return !clusterName().MatchString(c.Name) || c.Port < 0 || c.Port > math.MaxUint16
 	}
 	if json.Unmarshal(a.body, &list) != nil || slices.ContainsFunc(list.Clusters, malformed) {
 		return nil, fmt.Errorf("the response from %s is not a list of clusters: tell kuberelay's operator", h.URL)

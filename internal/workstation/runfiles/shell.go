@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
-	"github.com/kuberelay/kuberelay/internal/text/lazyregexp"
 )
 
 // A shell's start-up files often set KUBECONFIG. So the shell gets an extra start-up file, which restores
@@ -92,7 +93,7 @@ func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string,
 	default:
 		return args, "if this shell's start-up files set KUBECONFIG, its commands do not go through kuberelay run", nil
 	}
-	if text, err := bounded.ReadFile(own); err == nil && execsAnotherShell.Match(text) {
+	if text, err := bounded.ReadFile(own); err == nil && execsAnotherShell().Match(text) {
 		warning = own + " may replace the shell with another program: if KUBECONFIG is set there or later, commands do not go through kuberelay run"
 	}
 	defer d.advanceAccessTimes()
@@ -100,7 +101,9 @@ func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string,
 }
 
 // execsAnotherShell matches a line of a start-up file that replaces the shell, so that no later line runs.
-var execsAnotherShell = lazyregexp.New(`(?m)^[^#\n]*\bexec\s+\S*\b(bash|zsh|fish|nu|tmux|screen|zellij)\b`)
+var execsAnotherShell = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^[^#\n]*\bexec\s+\S*\b(bash|zsh|fish|nu|tmux|screen|zellij)\b`)
+})
 
 // syntax describes how a shell sets, unsets and quotes variables.
 type syntax struct {

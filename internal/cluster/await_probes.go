@@ -16,7 +16,7 @@ func (c *Cluster) AwaitBeforeSession(ctx context.Context, id string) (waited boo
 	if !c.usage.justWoken() || !c.hosts.upstreams.Is(id) {
 		return false
 	}
-	woken := c.usage.woken.Load()
+	woken := *c.usage.woken.Load()
 	ctx, cancel := context.WithDeadline(ctx, woken.Add(wakeTime))
 	defer cancel()
 	return c.group.AwaitProbe(ctx, id, woken)
@@ -26,7 +26,10 @@ func (c *Cluster) AwaitBeforeSession(ctx context.Context, id string) (waited boo
 // identity check, so they get firstProbesTime even if the caller has a shorter limit. An unreachable address must not
 // delay the caller for longer.
 func (c *Cluster) AwaitFirstProbes(ctx context.Context, waitLimit time.Duration, done func() bool) {
-	wait := max(waitLimit, time.Until(c.started.Load().Add(firstProbesTime)))
+	wait := waitLimit
+	if started := c.started.Load(); started != nil {
+		wait = max(wait, time.Until(started.Add(firstProbesTime)))
+	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {

@@ -19,7 +19,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
@@ -154,11 +153,11 @@ type Cluster struct {
 	outage    outage
 	failover  failoverLog
 	explained atomic.Bool // see [Cluster.explainSticky]
-	started   atomicvalue.Value[time.Time]
+	started   atomic.Pointer[time.Time]
 	progress  broadcast // sent after each probe, change of state and discovery
 
-	fetchFailed atomicvalue.Value[time.Time] // when a fetch of the kubeconfig's credential last failed
-	mismatchLog logthrottle.Throttle         // rate-limits Mismatched
+	fetchFailed atomic.Pointer[time.Time] // when a fetch of the kubeconfig's credential last failed
+	mismatchLog logthrottle.Throttle      // rate-limits Mismatched
 
 	route       *forward.Cluster
 	lostStreams lostStreams
@@ -279,7 +278,7 @@ var (
 func (c *Cluster) Start(ctx context.Context) {
 	c.takeSeries()
 	ctx = c.tasks.start(ctx)
-	c.started.Store(time.Now())
+	c.started.Store(new(time.Now()))
 	run := func(place *guard.Place, f func(context.Context)) {
 		place.GoLoopIn(ctx, &c.tasks.all, func() { f(ctx) })
 	}

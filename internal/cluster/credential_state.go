@@ -35,7 +35,9 @@ type CredentialState struct {
 func (c *Cluster) CredentialState() CredentialState {
 	state := CredentialState{Err: c.kubeconfig.Err()}
 	notFetched := state.Err != nil && unavailable.ReasonOf(state.Err) == unavailable.NotFetched
-	state.Stale = notFetched && c.personal && time.Since(c.fetchFailed.Load()) >= failureShownFor
+	failed := c.fetchFailed.Load()
+	failedRecently := failed != nil && time.Since(*failed) < failureShownFor
+	state.Stale = notFetched && c.personal && !failedRecently
 	refusing := false
 	accepting := false
 	var acceptedSince time.Time // when the first of the accepting upstreams became so
@@ -78,7 +80,7 @@ func (c *Cluster) requestWasRefused(after time.Time) bool {
 // onRefresh implements [auth.KubeconfigOptions.OnRefresh].
 func (c *Cluster) onRefresh(credential, result string) {
 	if result != "ok" {
-		c.fetchFailed.Store(time.Now())
+		c.fetchFailed.Store(new(time.Now()))
 	}
 	c.metrics.CredentialRefresh(credential, result)
 }

@@ -56,7 +56,7 @@ func TestAnOldFailureOfAUsersPluginIsStale(t *testing.T) {
 			k.ExecProvider = plugin
 		}))
 		c.await("the plugin fails", func() bool { return c.CredentialState().Err != nil && !c.CredentialState().Stale })
-		c.fetchFailed.Store(time.Now().Add(-failureShownFor))
+		c.fetchFailed.Store(new(time.Now().Add(-failureShownFor)))
 		if state := c.CredentialState(); !state.Stale {
 			t.Errorf("two minutes later: %+v", state)
 		}

@@ -111,7 +111,7 @@ func (c *Cluster) asInStatus(m *member, a *endpoints.Address) {
 
 // recordForFailover records a probe's result for the failover summary.
 func (c *Cluster) recordForFailover(m *member, r health.Result) {
-	m.lastProbe.Store(r)
+	m.lastProbe.Store(&r)
 	if m.worksNow() {
 		m.worked.Store(true)
 	}
@@ -122,9 +122,17 @@ func (c *Cluster) recordForFailover(m *member, r health.Result) {
 	c.logFailover()
 }
 
+// latestProbe returns the result of the latest conclusive probe, or the zero Result.
+func (m *member) latestProbe() health.Result {
+	if r := m.lastProbe.Load(); r != nil {
+		return *r
+	}
+	return health.Result{}
+}
+
 // worksNow reports whether the latest probe has passed, or found the server running but not ready.
 func (m *member) worksNow() bool {
-	kind := m.lastProbe.Load().Kind
+	kind := m.latestProbe().Kind
 	if kind == health.NotReady {
 		return !m.onStandby()
 	}
@@ -133,7 +141,7 @@ func (m *member) worksNow() bool {
 
 // latestCause returns the cause of the latest conclusive probe.
 func (m *member) latestCause() cause.Cause {
-	r := m.lastProbe.Load()
+	r := m.latestProbe()
 	if r.Kind == health.Unprobed {
 		return cause.Unprobed
 	}

@@ -38,8 +38,8 @@ func (c *Cluster) observeLatency(m *member, r health.Result) {
 	latency := latencyOf(r)
 	switch {
 	case !c.personal:
-		samples := append(slices.Clone(m.latencies.Load()), latency)
-		m.latencies.Store(samples[max(0, len(samples)-ownSamples):])
+		samples := append(slices.Clone(m.latestLatencies()), latency)
+		m.latencies.Store(new(samples[max(0, len(samples)-ownSamples):]))
 	case r.Host != nil:
 		c.pool.ObserveLatency(m.upstream.ID, latency)
 	default:
@@ -47,9 +47,16 @@ func (c *Cluster) observeLatency(m *member, r health.Result) {
 	}
 }
 
+func (m *member) latestLatencies() []time.Duration {
+	if samples := m.latencies.Load(); samples != nil {
+		return *samples
+	}
+	return nil
+}
+
 // latency returns the lowest of the member's latest latencies, or zero if none is known.
 func (m *member) latency() (lowest time.Duration) {
-	for _, latency := range m.latencies.Load() {
+	for _, latency := range m.latestLatencies() {
 		if latency > 0 && (lowest == 0 || latency < lowest) {
 			lowest = latency
 		}

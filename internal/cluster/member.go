@@ -26,7 +26,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/relay"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/proxy/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -67,9 +66,9 @@ type memberState struct {
 	dial     relay.Connect // opens a TCP connection over the member's route, for a probe
 	connect  relay.Connect // does the same for requests, if package verify allows it
 
-	anonymousTLS      *tls.Config                  // see [Cluster.anonymousTLS]
-	refusesCredential atomic.Bool                  // see [Cluster.setRefusesCredential]
-	reportedSince     atomicvalue.Value[time.Time] // when that last changed the reported state
+	anonymousTLS      *tls.Config               // see [Cluster.anonymousTLS]
+	refusesCredential atomic.Bool               // see [Cluster.setRefusesCredential]
+	reportedSince     atomic.Pointer[time.Time] // when that last changed the reported state
 	credentialRetry   credentialRetry
 
 	initial   bool         // the member was added before any server was READY
@@ -77,16 +76,16 @@ type memberState struct {
 	responded atomic.Bool  // it has responded to a probe
 	restarts  atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
 
-	lastProbe    atomicvalue.Value[health.Result]
-	latencies    atomicvalue.Value[[]time.Duration] // of the latest probes: see [member.latency]
-	probeSent    atomicvalue.Value[time.Time]       // zero unless a probe waits for its response
-	probes       atomic.Int64                       // how many probes have ended
-	worked       atomic.Bool                        // some probe has passed, or found the server running but not ready
-	served       atomic.Bool                        // some probe has found that it serves requests
-	nodeVerified atomic.Bool                        // its certificate lacks the server name, and was accepted as a node's
-	markedUntil  atomicvalue.Value[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
-	dialTimedOut atomicvalue.Value[time.Time]       // when a request's dial timed out; zero if one has succeeded since
-	reportedBy   atomicvalue.Value[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
+	lastProbe    atomic.Pointer[health.Result]
+	latencies    atomic.Pointer[[]time.Duration] // of the latest probes: see [member.latency]
+	probeSent    atomic.Pointer[time.Time]       // nil unless a probe waits for its response
+	probes       atomic.Int64                    // how many probes have ended
+	worked       atomic.Bool                     // some probe has passed, or found the server running but not ready
+	served       atomic.Bool                     // some probe has found that it serves requests
+	nodeVerified atomic.Bool                     // its certificate lacks the server name, and was accepted as a node's
+	markedUntil  atomic.Pointer[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
+	dialTimedOut atomic.Pointer[time.Time]       // when a request's dial timed out; nil if one has succeeded since
+	reportedBy   atomic.Pointer[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
 
 	work openwork.State
 
@@ -249,9 +248,9 @@ func (m *member) recordTimeouts(dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err == nil {
-			m.dialTimedOut.Store(time.Time{})
+			m.dialTimedOut.Store(nil)
 		} else if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-			m.dialTimedOut.Store(time.Now())
+			m.dialTimedOut.Store(new(time.Now()))
 		}
 		return conn, err
 	}

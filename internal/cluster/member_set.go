@@ -18,7 +18,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/proxy/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -26,10 +25,10 @@ import (
 // memberSet holds a cluster's upstreams, and keeps the health group and the balancer's pool in sync with them.
 type memberSet struct {
 	cluster *Cluster
-	byID    atomicvalue.Value[map[string]*member]
+	byID    atomic.Pointer[map[string]*member]
 	// byName is the kubeconfig's server, dialled by name, which is the fallback. It is not in byID once the
 	// name's addresses have replaced it. It is nil if that server is a removed host.
-	byName atomicvalue.Value[*member]
+	byName atomic.Pointer[member]
 
 	mu         sync.Mutex                       // serialises changes, and guards the fields below
 	removed    map[location]context.CancelFunc  // each cancels a call of [Hooks.Removed]
@@ -38,7 +37,12 @@ type memberSet struct {
 	closed     bool
 }
 
-func (r *memberSet) all() map[string]*member { return r.byID.Load() }
+func (r *memberSet) all() map[string]*member {
+	if members := r.byID.Load(); members != nil {
+		return *members
+	}
+	return nil
+}
 
 // withByName returns the members and byName, by ID.
 func (r *memberSet) withByName() map[string]*member {
@@ -99,7 +103,7 @@ func (r *memberSet) refresh() error {
 		}
 	}
 	identity.SetAddresses(addresses, time.Now())
-	r.byID.Store(members)
+	r.byID.Store(&members)
 	r.byName.Store(byName)
 	r.keepActivities(wanted)
 	c.group.Set(targets)
@@ -136,7 +140,7 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 		advertised, removed := c.hosts.members(endpoint)
 		order = dropHosts(wanted, addHosts(wanted, order, endpoint, advertised), removed)
 	}
-	order = addRelayed(wanted, order, c.router.routes.Load())
+	order = addRelayed(wanted, order, c.router.currentRoutes())
 	addByName(wanted, endpoint)
 	identity := c.identityOf(endpoint)
 	old := r.withByName()

@@ -54,8 +54,8 @@ func (c *Cluster) ConsiderPeers(id string, seen gossip.Observation, majority gos
 	peer := seen.Direct()
 	local := c.group.State(id)
 	reportedDown := peer == gossip.StateDown && local != health.Down
-	if m := c.member(id); reportedDown && m != nil && m.reportedBy.Load() == "" {
-		m.reportedBy.Store(seen.Node)
+	if m := c.member(id); reportedDown && m != nil && m.reportedBy.Load() == nil && seen.Node != "" {
+		m.reportedBy.Store(new(seen.Node))
 	}
 	reportedUp := peer.Up() && local != health.Ready
 	if reportedDown || reportedUp {

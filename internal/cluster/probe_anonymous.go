@@ -175,8 +175,8 @@ func (c *Cluster) reported(s health.Status) health.Status {
 		s.State = state
 		s.Diagnosis = cause.ProbedAnonymously
 	}
-	if since := m.reportedSince.Load(); since.After(s.Since) {
-		s.Since = since
+	if since := m.reportedSince.Load(); since != nil && since.After(s.Since) {
+		s.Since = *since
 	}
 	return s
 }
@@ -188,7 +188,7 @@ func (c *Cluster) setRefusesCredential(m *member, refuses bool, r health.Result,
 	if m.refusesCredential.Swap(refuses) == refuses || c.group.State(m.upstream.ID) != health.Ready {
 		return
 	}
-	m.reportedSince.Store(time.Now())
+	m.reportedSince.Store(new(time.Now()))
 	c.reportTransition(m, health.Transition{
 		ID: m.upstream.ID, From: from, To: m.reportedState(health.Ready), Reason: r.Reason(path), Diagnosis: r.Diagnosis,
 	}, false)

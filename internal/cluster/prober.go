@@ -122,8 +122,8 @@ func (p *prober) describe(ctx context.Context, m *member, f responseFacts) verif
 // send sends a probe's request. probeSent leaves out the identity check that follows, which can wait in a queue.
 func (p *prober) send(ctx context.Context, sender *health.HTTPProber, m *member, t health.Target, path string, fresh bool) health.Result {
 	if path == p.cluster.config.Load().HealthCheck.Path {
-		m.probeSent.Store(time.Now())
-		defer m.probeSent.Store(time.Time{})
+		m.probeSent.Store(new(time.Now()))
+		defer m.probeSent.Store(nil)
 	}
 	return sender.Probe(ctx, t, path, fresh)
 }

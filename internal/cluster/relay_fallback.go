@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -13,7 +14,6 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
@@ -38,7 +38,7 @@ type router struct {
 	cluster *Cluster
 	relay   *Relay      // nil if there are only direct routes
 	wake    wake.Signal // requests an update, because a health state has changed
-	routes  atomicvalue.Value[[]relayed]
+	routes  atomic.Pointer[[]relayed]
 
 	// Only the goroutine of run uses these fields.
 	through []string             // the peers in use, as last reported
@@ -80,7 +80,7 @@ var routerGuard = guard.At("routes through peers")
 
 // hasRoute reports whether some route through a peer works, or has not been probed yet.
 func (r *router) hasRoute() bool {
-	return slices.ContainsFunc(r.routes.Load(), func(route relayed) bool {
+	return slices.ContainsFunc(r.currentRoutes(), func(route relayed) bool {
 		s, _ := r.cluster.group.Status(route.id())
 		return !route.leaving && (isUsable(s) || s.LastProbe.IsZero())
 	})
@@ -108,7 +108,7 @@ func (r *router) updateRoutes(now time.Time) {
 		load[m.ID] = m
 	}
 	direct := r.directRoutes(load)
-	before := r.routes.Load()
+	before := r.currentRoutes()
 	var next []relayed
 	if !slices.ContainsFunc(direct, directRoute.works) {
 		for _, d := range direct {
@@ -222,7 +222,7 @@ func (r *router) choose(d directRoute, before []relayed) (routes []relayed) {
 // apply puts routes into the pool, and drains the routes in left, which have just been marked as leaving.
 func (r *router) apply(routes []relayed, left []string) {
 	c := r.cluster
-	r.routes.Store(routes)
+	r.routes.Store(&routes)
 	if err := c.members.refresh(); err != nil {
 		c.log.Warn("cannot change the routes through peers", zap.Error(err))
 	}
@@ -234,7 +234,7 @@ func (r *router) apply(routes []relayed, left []string) {
 // bestTo returns the peer and the status of the best route in use to a server. The peer is empty if
 // there is no such route.
 func (r *router) bestTo(server string) (peer string, best health.Status) {
-	for _, route := range r.routes.Load() {
+	for _, route := range r.currentRoutes() {
 		s, ok := r.cluster.group.Status(route.id())
 		usable := ok && route.server == server && !route.leaving && isUsable(s)
 		if usable && (peer == "" || s.State < best.State) {
@@ -289,4 +289,11 @@ func (r *router) report(direct []directRoute, routes []relayed) {
 	for _, d := range direct {
 		c.hooks.Observed(d.key)
 	}
+}
+
+func (r *router) currentRoutes() []relayed {
+	if routes := r.routes.Load(); routes != nil {
+		return *routes
+	}
+	return nil
 }

@@ -35,7 +35,10 @@ func (c *Cluster) SameServer(a, b string) bool {
 
 // Starting implements [forward.Probes].
 func (c *Cluster) Starting(except string) (until time.Time, changed <-chan struct{}) {
-	if until = c.started.Load().Add(startupWait); time.Now().After(until) {
+	if started := c.started.Load(); started != nil {
+		until = started.Add(startupWait)
+	}
+	if time.Now().After(until) {
 		return time.Time{}, nil
 	}
 	changed = c.progress.next()
@@ -94,7 +97,8 @@ func (c *Cluster) reportFailing(id string) {
 	if m == nil {
 		return
 	}
-	wasFailing := time.Now().Before(m.markedUntil.Swap(f.Until))
+	markedUntil := m.markedUntil.Swap(new(f.Until))
+	wasFailing := markedUntil != nil && time.Now().Before(*markedUntil)
 	if wasFailing && !failing {
 		c.pool.StopAvoiding(id)
 	}

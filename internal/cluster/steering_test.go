@@ -30,7 +30,7 @@ func TestAFailedRequestWaitsOnlyWhileAnotherServerIsBeingVerified(t *testing.T) 
 	testnet.Test(t, func(t *testing.T) {
 		all := servers(t, 2)
 		waits := func(c *cluster, started time.Time) bool {
-			c.started.Store(started)
+			c.started.Store(&started)
 			until, _ := c.Starting(all[0].Addr)
 			return until.Equal(started.Add(2 * time.Second))
 		}

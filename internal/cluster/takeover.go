@@ -50,11 +50,12 @@ func (s candidate) isReference() bool {
 
 // candidateOf leaves out the fields from the pool.
 func (c *Cluster) candidateOf(m *member) candidate {
+	timedOut := m.dialTimedOut.Load()
 	return candidate{
 		ready:        c.group.State(m.upstream.ID) == health.Ready,
 		standby:      m.onStandby(),
 		leaving:      m.leaving,
-		dialTimedOut: time.Since(m.dialTimedOut.Load()) <= silence.SlowDial,
+		dialTimedOut: timedOut != nil && time.Since(*timedOut) <= silence.SlowDial,
 	}
 }
 

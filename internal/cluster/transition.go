@@ -204,8 +204,8 @@ func (c *Cluster) logTransition(t health.Transition, first bool, m *member) {
 		fields = append(fields, zap.String("was", t.From.String()))
 	}
 	if m != nil && (t.To == health.Suspect || t.To == health.Down) {
-		if peer := m.reportedBy.Load(); peer != "" {
-			fields = append(fields, zap.String("reportedBy", peer))
+		if peer := m.reportedBy.Load(); peer != nil {
+			fields = append(fields, zap.String("reportedBy", *peer))
 		}
 	}
 	fields = append(fields, zap.String("reason", t.Reason))
@@ -225,7 +225,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		return
 	}
 	if r.Code != 0 {
-		m.reportedBy.Store("")
+		m.reportedBy.Store(nil)
 	}
 	c.markProbed(id)
 	if r.Kind == health.Timeout || r.Kind == health.ConnectTimeout || c.works(id) {

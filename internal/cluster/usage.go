@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/idle"
 )
 
@@ -29,10 +28,10 @@ type usage struct {
 	followsKubeconfig bool        // see [Options.followsKubeconfig]
 	rarelyProbed      bool        // see [Options.RarelyProbed]
 
-	used  atomic.Bool                  // a request has begun since the last check
-	stale atomic.Bool                  // idle mode has ended, and no attempt has begun since
-	woken atomicvalue.Value[time.Time] // when idle mode last ended
-	mu    sync.Mutex                   // serialises setIdle
+	used  atomic.Bool               // a request has begun since the last check
+	stale atomic.Bool               // idle mode has ended, and no attempt has begun since
+	woken atomic.Pointer[time.Time] // when idle mode last ended
+	mu    sync.Mutex                // serialises setIdle
 
 	attempted atomic.Bool // an attempt has begun since the last call of stalledUpstreams
 	scanUntil time.Time   // stalledUpstreams scans the requests until this time; nothing else uses it
@@ -44,7 +43,7 @@ func (u *usage) markUsed() {
 		u.used.Store(true)
 	}
 	if u.gate.Resting() {
-		u.woken.Store(time.Now())
+		u.woken.Store(new(time.Now()))
 		u.stale.Store(true)
 		u.setIdle(false)
 	}
@@ -54,7 +53,7 @@ func (u *usage) markUsed() {
 // It is always false if gate.Watched is set.
 func (u *usage) justWoken() bool {
 	woken := u.woken.Load()
-	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < wakeTime
+	return woken != nil && !u.gate.Watched && time.Since(*woken) < wakeTime
 }
 
 // Use implements [forward.Health]. The first attempt after idle mode triggers a probe, because the

@@ -89,10 +89,16 @@ type testedMember struct {
 	m *member
 }
 
-func (t testedMember) LastProbe() health.Result { return t.m.lastProbe.Load() }
-func (t testedMember) ProbeSent() time.Time     { return t.m.probeSent.Load() }
+func (t testedMember) LastProbe() health.Result { return t.m.latestProbe() }
 func (t testedMember) Version() health.Version  { return t.c.versionOf(t.m) }
 func (t testedMember) Disconnect()              { t.c.prober.storage.Forget(t.m.upstream.ID) }
+
+func (t testedMember) ProbeSent() time.Time {
+	if sent := t.m.probeSent.Load(); sent != nil {
+		return *sent
+	}
+	return time.Time{}
+}
 
 func (t testedMember) SameVersion(other testread.Member) bool {
 	return t.c.sameVersion(t.m, other.(testedMember).m)

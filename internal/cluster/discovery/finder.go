@@ -17,7 +17,6 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/idle"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
@@ -54,9 +53,9 @@ type Finder struct {
 	cluster      FinderCluster
 	options      Options
 	reconfigured wake.Signal
-	result       atomicvalue.Value[endpoints.Discovery]
-	found        atomicvalue.Value[ServerList] // from the last successful lookup
-	forbidden    atomic.Bool                   // the latest lookup got 403
+	result       atomic.Pointer[endpoints.Discovery]
+	found        atomic.Pointer[ServerList] // from the last successful lookup
+	forbidden    atomic.Bool                // the latest lookup got 403
 
 	mu       sync.Mutex     // serialises the changes of found
 	endpoint *auth.Endpoint // the kubeconfig that found belongs to; guarded by mu
@@ -81,24 +80,25 @@ func (l ServerList) All() []string {
 // NewFinder returns a Finder that starts with the cached servers.
 func NewFinder(c FinderCluster, o Options) *Finder {
 	d := &Finder{cluster: c, options: o, reconfigured: wake.NewSignal()}
-	d.found.Store(o.Cache.Load(c.Endpoint()))
+	d.result.Store(new(endpoints.Pending))
+	d.found.Store(new(o.Cache.Load(c.Endpoint())))
 	d.endpoint = c.Endpoint()
 	return d
 }
 
 // Found returns the servers from the last successful lookup, or from the cache.
-func (d *Finder) Found() ServerList { return d.found.Load() }
+func (d *Finder) Found() ServerList { return *d.found.Load() }
 
 // Summary returns the result and the servers of the lookups so far.
 func (d *Finder) Summary() endpoints.Lookup {
-	found := d.found.Load()
+	found := d.Found()
 	return endpoints.Lookup{
-		Result: d.result.Load(), Listed: found.Addresses, Unlisted: addressesOf(found.unlisted), PrimaryListed: found.PrimaryListed,
+		Result: d.Result(), Listed: found.Addresses, Unlisted: addressesOf(found.unlisted), PrimaryListed: found.PrimaryListed,
 	}
 }
 
 // Result returns what the lookups have shown so far.
-func (d *Finder) Result() endpoints.Discovery { return d.result.Load() }
+func (d *Finder) Result() endpoints.Discovery { return *d.result.Load() }
 
 // Reconfigure makes [Finder.Run] apply the current configuration at once.
 func (d *Finder) Reconfigure() { d.reconfigured.Send() }
@@ -140,9 +140,9 @@ func (d *Finder) Run(ctx context.Context) {
 
 // SetResult records the result of a lookup for the failover summary.
 func (d *Finder) SetResult(result endpoints.Discovery) {
-	changed := d.result.Load() != result
+	changed := d.Result() != result
 	if changed {
-		d.result.Store(result)
+		d.result.Store(&result)
 	}
 	d.cluster.OnResult(changed)
 }
@@ -155,7 +155,7 @@ func (d *Finder) Enabled() bool {
 
 // Useful reports whether discovery is enabled, and earlier lookups have not shown it to be futile.
 func (d *Finder) Useful() bool {
-	result := d.result.Load()
+	result := d.Result()
 	return (result == endpoints.Listed || result == endpoints.Pending) && d.Enabled()
 }
 
@@ -187,7 +187,7 @@ func (d *Finder) Apply(ctx context.Context, e *auth.Endpoint, status int, body [
 		err = fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
 	}
 	wasForbidden := d.forbidden.Swap(status == http.StatusForbidden)
-	previous := d.result.Load()
+	previous := d.Result()
 	firstResponse := previous == endpoints.Pending || previous == endpoints.Disabled || previous == endpoints.Insecure
 	switch {
 	case len(addresses) > 0:
@@ -204,7 +204,7 @@ func (d *Finder) Apply(ctx context.Context, e *auth.Endpoint, status int, body [
 // update adopts the discovered addresses, unless the kubeconfig's server is a proxy in front of them.
 func (d *Finder) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
 	c := d.cluster
-	before := d.found.Load()
+	before := d.Found()
 	next := ServerList{Addresses: addresses, PrimaryListed: before.PrimaryListed}
 	result := endpoints.Listed
 	same := slices.Equal(addresses, before.Addresses)
@@ -215,11 +215,11 @@ func (d *Finder) update(ctx context.Context, e *auth.Endpoint, addresses []strin
 		if Direct(e, e.URL) {
 			server.Lookup = d.options.Lookup
 		}
-		result, next.PrimaryListed = server.Compare(ctx, addresses, d.result.Load())
+		result, next.PrimaryListed = server.Compare(ctx, addresses, d.Result())
 	}
 	switch result {
 	case endpoints.BehindProxy: // the proxy must not be bypassed
-		if d.result.Load() != endpoints.BehindProxy {
+		if d.Result() != endpoints.BehindProxy {
 			d.options.Log.Info("the kubeconfig's server is taken for a proxy; requests go to it, and not to the addresses that the cluster lists",
 				zap.Strings("behind", addresses))
 		}
@@ -248,7 +248,7 @@ func (d *Finder) Adopt(e *auth.Endpoint, list ServerList) error {
 		d.mu.Unlock()
 		return errOutdated
 	}
-	before := d.found.Load()
+	before := d.Found()
 	if len(list.Addresses) > 0 {
 		// Use the wall clock, so that the time of a laptop's suspension counts.
 		list.unlisted = d.history.advance(before, list.Addresses, worked, time.Now().Round(0))
@@ -267,7 +267,7 @@ func (d *Finder) Adopt(e *auth.Endpoint, list ServerList) error {
 
 // store replaces found, and caches it for the next start. d.mu is held.
 func (d *Finder) store(list ServerList) {
-	d.found.Store(list)
+	d.found.Store(&list)
 	d.options.Cache.Save(d.endpoint, list)
 	d.unsaved = false
 }

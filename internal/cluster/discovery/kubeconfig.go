@@ -25,18 +25,18 @@ func (d *Finder) SetEndpoint(e *auth.Endpoint) (switched bool) {
 	defer d.reconfigured.Send()
 	d.unsaved = true
 	if !d.keepsServers(before, e, pinned, members) {
-		d.found.Store(d.options.Cache.Load(e))
+		d.found.Store(new(d.options.Cache.Load(e)))
 		d.history = listHistory{}
-		d.result.Store(endpoints.Pending)
+		d.result.Store(new(endpoints.Pending))
 		return true
 	}
 	if primary := upstream.HostPort(e.URL); primary != upstream.HostPort(before.URL) {
-		list := d.found.Load()
+		list := d.Found()
 		list.PrimaryListed = slices.Contains(list.Addresses, primary)
-		d.found.Store(list)
+		d.found.Store(&list)
 	}
-	if d.result.Load() == endpoints.BehindProxy { // that was found with the previous server and CA
-		d.result.Store(endpoints.Pending)
+	if d.Result() == endpoints.BehindProxy { // that was found with the previous server and CA
+		d.result.Store(new(endpoints.Pending))
 	}
 	return false
 }
@@ -58,7 +58,7 @@ func (d *Finder) keepsServers(before, next *auth.Endpoint, pinned bool, members 
 		if !named || m.Origin != before.Origin || m.Foreign {
 			continue
 		}
-		if m.Verified || slices.Contains(d.found.Load().Addresses, id) {
+		if m.Verified || slices.Contains(d.Found().Addresses, id) {
 			return true
 		}
 	}

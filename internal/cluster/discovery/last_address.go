@@ -7,11 +7,11 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -30,20 +30,21 @@ const (
 type LastAddresses struct {
 	byName sync.Map // IP:port by host:port
 	// responded is when any of the cluster's servers last responded to a probe.
-	responded atomicvalue.Value[time.Time]
+	responded atomic.Pointer[time.Time]
 }
 
 // timeoutAfter returns how long the last address is tried after a failed lookup. If only the name
 // server has failed, that is for as long as kubectl proxy would wait on its open connection.
 func (l *LastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
-	if lookup.IsNotFound {
+	responded := l.responded.Load()
+	if lookup.IsNotFound || responded == nil {
 		return lastAddressTimeout
 	}
-	return max(lastAddressTimeout, time.Until(l.responded.Load().Add(silence.Limit)))
+	return max(lastAddressTimeout, time.Until(responded.Add(silence.Limit)))
 }
 
 // NoteResponse records that one of the cluster's servers has responded to a probe.
-func (l *LastAddresses) NoteResponse() { l.responded.Store(time.Now()) }
+func (l *LastAddresses) NoteResponse() { l.responded.Store(new(time.Now())) }
 
 // Update replaces a name's last address if DNS no longer lists it.
 func (l *LastAddresses) Update(name string, listed []string) {

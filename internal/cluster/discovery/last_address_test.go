@@ -93,7 +93,7 @@ func TestAnUnresponsiveLastAddressReturnsTheDNSError(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var cache LastAddresses
 			failure, began := &net.DNSError{IsNotFound: c.notFound}, time.Now()
-			cache.responded.Store(began.Add(-c.quiet))
+			cache.responded.Store(new(began.Add(-c.quiet)))
 			_, err := cache.dialEither(t.Context(), func(ctx context.Context, _, address string) (net.Conn, error) {
 				if address == name {
 					return nil, failure

@@ -17,7 +17,6 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -59,22 +58,24 @@ type Resolver struct {
 	cluster   ResolverCluster
 	log       *zap.Logger
 	wake      wake.Signal
-	addresses atomicvalue.Value[map[string][]Address]
+	addresses atomic.Pointer[map[string][]Address]
 	resolving atomic.Bool // a call of Resolve is under way
 }
 
 // NewResolver returns a Resolver that knows no address yet.
 func NewResolver(c ResolverCluster, lookup LookupFunc, log *zap.Logger) *Resolver {
-	return &Resolver{Lookup: lookup, cluster: c, log: log, wake: wake.NewSignal()}
+	r := &Resolver{Lookup: lookup, cluster: c, log: log, wake: wake.NewSignal()}
+	r.addresses.Store(new(map[string][]Address))
+	return r
 }
 
 // Addresses maps a name's host:port to its addresses. It omits names that have never had several. The map must not
 // be changed.
-func (r *Resolver) Addresses() map[string][]Address { return r.addresses.Load() }
+func (r *Resolver) Addresses() map[string][]Address { return *r.addresses.Load() }
 
 // Adopt replaces the addresses, and makes them upstreams.
 func (r *Resolver) Adopt(addresses map[string][]Address) error {
-	r.addresses.Store(addresses)
+	r.addresses.Store(&addresses)
 	return r.cluster.Update()
 }
 
@@ -94,7 +95,7 @@ func (r *Resolver) Run(ctx context.Context) {
 // RefreshStale resolves the names once during idle mode, if any has several addresses. Such addresses are
 // dialled without a DNS lookup, and may have been reassigned to other machines.
 func (r *Resolver) RefreshStale(ctx context.Context) {
-	if len(r.addresses.Load()) > 0 {
+	if len(r.Addresses()) > 0 {
 		r.Resolve(ctx, time.Now())
 	}
 }
@@ -106,7 +107,7 @@ func (r *Resolver) Resolve(ctx context.Context, now time.Time) {
 	}
 	defer r.resolving.Store(false)
 	c := r.cluster
-	before := r.addresses.Load()
+	before := r.Addresses()
 	next := make(map[string][]Address)
 	for _, u := range r.namedServers() {
 		name := upstream.HostPort(u)

@@ -98,7 +98,7 @@ func (d *Finder) DropUnlisted(address string) {
 
 func (d *Finder) dropUnlisted(matches func(listChange) bool) {
 	d.mu.Lock()
-	list := d.found.Load()
+	list := d.Found()
 	found := slices.ContainsFunc(list.unlisted, matches)
 	if found {
 		list.unlisted = slices.DeleteFunc(slices.Clone(list.unlisted), matches)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cluster/testread"
-	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
@@ -44,18 +43,18 @@ type Mover struct {
 	Hooks   Hooks
 	Log     *zap.Logger
 
-	ending  atomic.Bool                  // a task of [Mover.leave] is about to end connections
-	endedAt atomicvalue.Value[time.Time] // when one last did
+	ending  atomic.Bool               // a task of [Mover.leave] is about to end connections
+	endedAt atomic.Pointer[time.Time] // when one last did
 	logged  logthrottle.Throttle
 }
 
 // State is what a [Mover] knows about one server. The zero value is that of a new server.
 type State struct {
-	lastPassed      atomicvalue.Value[time.Time] // when a probe last got a 2xx
-	kmsFailingSince atomicvalue.Value[time.Time] // zero unless its KMS check fails
-	movingWork      atomic.Bool                  // a task of [Mover.run] is running
-	testingQueue    atomic.Bool                  // a task of [Mover.moveWatchesUnlessQueuing] is running
-	resetting       atomic.Bool                  // a task of [Mover.ResetPassthrough] is running
+	lastPassed      atomic.Pointer[time.Time] // when a probe last got a 2xx
+	kmsFailingSince atomic.Pointer[time.Time] // nil unless its KMS check fails
+	movingWork      atomic.Bool               // a task of [Mover.run] is running
+	testingQueue    atomic.Bool               // a task of [Mover.moveWatchesUnlessQueuing] is running
+	resetting       atomic.Bool               // a task of [Mover.ResetPassthrough] is running
 }
 
 // fault is why work leaves a server.
@@ -76,7 +75,7 @@ func (w *Mover) unresponsive(id string) fault {
 	switch {
 	case w.Health.State(id) != health.Degraded: // beside a healthy server, only one that responds is DEGRADED
 		return w.byHealth(id, "has stopped responding")
-	case m != nil && !m.Work.kmsFailingSince.Load().IsZero():
+	case m != nil && m.Work.kmsFailingSince.Load() != nil:
 		return w.byHealth(id, lostKMS)
 	}
 	return w.byHealth(id, "seems to have lost etcd")
@@ -177,16 +176,16 @@ func (w *Mover) failedStorageRecently(m *testread.Server) bool {
 // OnProbe moves or ends the work of a server whose probes keep failing the KMS check.
 func (w *Mover) OnProbe(m *Server, r health.Result) {
 	if r.Code/100 == 2 {
-		m.Work.lastPassed.Store(time.Now())
+		m.Work.lastPassed.Store(new(time.Now()))
 	}
 	if !slices.ContainsFunc(r.FailedChecks, isKMSCheck) {
 		if r.Kind != health.Timeout { // a plugin that hangs makes some probes hang too
-			m.Work.kmsFailingSince.Store(time.Time{})
+			m.Work.kmsFailingSince.Store(nil)
 		}
 		return
 	}
-	if since := m.Work.kmsFailingSince.Load(); since.IsZero() {
-		m.Work.kmsFailingSince.Store(time.Now())
+	if since := m.Work.kmsFailingSince.Load(); since == nil {
+		m.Work.kmsFailingSince.Store(new(time.Now()))
 	} else if w.otherPassedAfter(m, since.Add(steadyFor)) {
 		f := fault{lostKMS, r.Reason(w.Cluster.ProbePath())}
 		w.leave(m.ID, f, w.otherPassedAfter(m, since.Add(kmsCheckTTL)))
@@ -206,7 +205,7 @@ func (w *Mover) otherPassedAfter(m *Server, t time.Time) bool {
 		if !w.steadilyReady(other.ID) || other.LastProbe().Code/100 != 2 { // a 403 hides the checks
 			continue
 		}
-		if other.Work.lastPassed.Load().After(t) {
+		if passed := other.Work.lastPassed.Load(); passed != nil && passed.After(t) {
 			return true
 		}
 		w.Health.ProbeNow(other.ID)
@@ -227,12 +226,12 @@ func (w *Mover) leave(id string, f fault, stayedWorse bool) {
 			return
 		}
 		defer w.ending.Store(false)
-		if time.Since(w.endedAt.Load()) < endInterval {
+		if time.Now().Before(w.nextEnd()) {
 			w.logDelayed(id, f)
 			return
 		}
 		if ended := w.endStreams(ctx, id, f); ended > 0 {
-			w.endedAt.Store(time.Now())
+			w.endedAt.Store(new(time.Now()))
 		}
 	})
 }
@@ -274,8 +273,16 @@ func (w *Mover) logDelayed(id string, f fault) {
 		return
 	}
 	if _, due := w.logged.Due(id, time.Now()); due {
-		w.log(id, f, "closing nothing yet, because connections were closed recently", zap.Time("until", w.endedAt.Load().Add(endInterval)))
+		w.log(id, f, "closing nothing yet, because connections were closed recently", zap.Time("until", w.nextEnd()))
 	}
+}
+
+// nextEnd returns the earliest time at which streams may be ended again.
+func (w *Mover) nextEnd() time.Time {
+	if ended := w.endedAt.Load(); ended != nil {
+		return ended.Add(endInterval)
+	}
+	return time.Time{}
 }
 
 // logMoved is rate-limited.

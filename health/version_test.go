@@ -42,3 +42,19 @@ func TestVersion(t *testing.T) {
 		})
 	}
 }
+
+func TestTheServedVersionCounts(t *testing.T) {
+	for response, want := range map[string]bool{
+		`{"gitVersion":"v1.36.1+k3s1"}`:                                       true,
+		`{"major":"1","minor":"36+"}`:                                         true,
+		`{"major":"2","minor":"0"}`:                                           true,
+		`{"gitVersion":"v1.36.1","emulationMajor":"1","emulationMinor":"35"}`: false,
+		`{"gitVersion":"v1.36.1\n"}`:                                          false,
+		`{}`:                                                                  false,
+		"<html>":                                                              false,
+	} {
+		if v := ParseVersion([]byte(response)); v.AtLeast(1, 36) != want {
+			t.Errorf("%s: got %+v", response, v)
+		}
+	}
+}

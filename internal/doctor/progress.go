@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
-	"github.com/kuberelay/kuberelay/internal/text/kubeversion"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 func (d *doctor) progress(ctx context.Context, f *findings, s *clusterState) {
 	var info json.RawMessage
 	s.read(ctx, "/version", &info)
-	if v := kubeversion.Parse(info); v.Major == 0 || v.AtLeast(1, 34) {
+	if v := health.ParseVersion(info); v.Major == 0 || v.AtLeast(1, 34) {
 		return
 	}
 	const (

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // NameOfToken returns the name under which a token is revoked. It returns any other text unchanged, but
@@ -35,7 +36,7 @@ func (d *Directory) NameOfToken(text string) string {
 
 // tokenIn returns what may be a token in an operator's input, and whether the input says that it is one.
 func tokenIn(text string) (token string, certain bool) {
-	token, certain = strings.CutPrefix(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), "Bearer ")
+	token, certain = strings.CutPrefix(textfile.Value([]byte(text)), "Bearer ")
 	if kind, id, _ := revocable.Name(token).Credential(); kind == revocable.Token {
 		token = id
 	}

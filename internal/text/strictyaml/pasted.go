@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // Wikis, chats and word processors replace quotes, hyphens and spaces with characters that look
@@ -66,7 +67,7 @@ func (p Problems) ExplainPasted(data []byte) {
 	if len(p) == 0 {
 		return
 	}
-	lines := strings.Split(strings.TrimPrefix(string(data), "\ufeff"), "\n")
+	lines := strings.Split(string(textfile.Decode(data)), "\n")
 	for _, problem := range p {
 		first := problem.Line
 		if problem.Path == "" {

@@ -6,35 +6,29 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/tls"
-	"encoding/binary"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
-// Clean returns text in UTF-8, with "\n" at the ends of lines, and without byte order marks.
+// Decode returns text in UTF-8, without the byte order mark at its start. Windows PowerShell's > writes UTF-16.
+func Decode(text []byte) []byte {
+	decoded, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // it replaces what is invalid
+	return decoded
+}
+
+// Clean is [Decode] with "\n" at the ends of lines, and without further byte order marks.
 // A file that was joined from several has such marks in its middle, where package pem would
 // silently skip the block that follows.
 func Clean(text []byte) []byte {
-	switch {
-	case len(text)%2 != 0:
-		// Text of an odd length is not UTF-16.
-	case bytes.HasPrefix(text, []byte{0xff, 0xfe}): // what > writes in Windows PowerShell
-		text = fromUTF16(text, binary.LittleEndian)
-	case bytes.HasPrefix(text, []byte{0xfe, 0xff}):
-		text = fromUTF16(text, binary.BigEndian)
+	if len(text)%2 == 0 { // otherwise not all of it is UTF-16, and decoding would garble the rest
+		text = Decode(text)
 	}
 	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-}
-
-func fromUTF16(text []byte, order binary.ByteOrder) []byte {
-	units := make([]uint16, len(text)/2)
-	for i := range units {
-		units[i] = order.Uint16(text[2*i:])
-	}
-	return []byte(string(utf16.Decode(units)))
 }
 
 // Value returns the [Clean] text without white space around it.

@@ -1,11 +1,16 @@
 package textfile
 
 import (
+	"encoding/pem"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
@@ -21,6 +26,24 @@ func TestTextIsTheSameHoweverItWasSaved(t *testing.T) {
 	} {
 		if got := string(Clean([]byte(saved))); got != "a\nü\n" || Value([]byte(saved)) != "a\nü" {
 			t.Errorf("%s: Clean() = %q, Value() = %q", name, got, Value([]byte(saved)))
+		}
+	}
+}
+
+func TestJoinedFilesKeepEveryPEMBlock(t *testing.T) {
+	const file = "\ufeff-----BEGIN CERTIFICATE-----\r\nYQ==\r\n-----END CERTIFICATE-----\r\n"
+	for _, encoding := range []encoding.Encoding{
+		unicode.UTF8,
+		unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+		unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+	} {
+		joined, err := encoding.NewEncoder().Bytes([]byte(strings.Repeat(file, 200)))
+		blocks := 0
+		for block, rest := pem.Decode(Clean(joined)); block != nil; block, rest = pem.Decode(rest) {
+			blocks++
+		}
+		if err != nil || blocks != 200 {
+			t.Errorf("%v: %d blocks, %v", encoding, blocks, err)
 		}
 	}
 }

@@ -15,9 +15,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// notABundle is part of the error with which releases up to v0.14.0 reject [history.Question].
-const notABundle = "this is not a bundle, or its beginning is missing"
-
 // prepare asks the targets for their updates, and returns those that have responded. It fails if this host would undo
 // an update at any of them.
 //
@@ -98,26 +95,23 @@ func (u *Update) ownState(ctx context.Context) (history.State, error) {
 	return own, err
 }
 
-// ask returns a host's state. That is empty with an error, and for a host of an earlier release.
+// ask returns a host's state. That is empty with an error.
 func (u *Update) ask(ctx context.Context, p config.HostPeer) (history.Reply, error) {
 	fmt.Fprintf(u.Err, "Asking %s which updates it has\n", p.Name)
-	command := Command{Line: u.renew("--with-config"), Input: []byte(history.Question), Expected: notABundle}
+	command := Command{Line: u.renew("--with-config"), Input: []byte(history.Question)}
 	output, err := u.Remote(ctx, p.Name, command)
 	reply, found := history.FindReply(output.Stdout)
-	switch {
-	case found && reply.Host != p.Name:
-		return history.Reply{}, remoteError{fmt.Errorf("ssh leads to the host %q: check --ssh, DNS, and the name in that machine's host.yaml", reply.Host)}
-	case found:
-		if reply.HasKey {
-			u.warn(fmt.Sprintf("%s also has %s: keep it on one host, because changes on both cannot be merged",
-				p.Name, authority.KeyFile))
-		}
-		return reply, nil
-	case output.contains(notABundle):
-		u.warn(p.Name + " runs an earlier release, which cannot refuse an older configuration: upgrade it")
-		return history.Reply{}, nil
+	if !found {
+		return history.Reply{}, u.failure(command, output, err)
 	}
-	return history.Reply{}, u.failure(command, output, err)
+	if reply.Host != p.Name {
+		return history.Reply{}, remoteError{fmt.Errorf("ssh leads to the host %q: check --ssh, DNS, and the name in that machine's host.yaml", reply.Host)}
+	}
+	if reply.HasKey {
+		u.warn(fmt.Sprintf("%s also has %s: keep it on one host, because changes on both cannot be merged",
+			p.Name, authority.KeyFile))
+	}
+	return reply, nil
 }
 
 // refusal returns the error that lists the hosts with updates that this one lacks. It leaves the choice among them to

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// kuberelay renew begins its result with one of these lines, in all releases.
+// kuberelay renew begins its result with one of these lines. They are part of the protocol between hosts.
 const (
 	RenewedLine  = "Renewed:"
 	UpToDateLine = "This host has all of the bundle's files already."

@@ -41,8 +41,6 @@ type Command struct {
 	// Input is its standard input. If Secret is set, no part of it is ever shown.
 	Input  []byte
 	Secret bool
-	// Expected, unless empty, is part of an error message that is no news for the operator. Its line is not shown.
-	Expected string
 }
 
 // secret returns what has to be redacted in the command's output.
@@ -90,9 +88,7 @@ func (s SSH) Run(ctx context.Context, host string, c Command) (Output, error) {
 		}
 	}}
 	stderr := &remoteOutput{onLine: func(line []byte) {
-		if c.Expected == "" || !bytes.Contains(line, []byte(c.Expected)) {
-			fmt.Fprint(s.Stderr, forDisplay(line, c.secret()))
-		}
+		fmt.Fprint(s.Stderr, forDisplay(line, c.secret()))
 	}}
 	cmd.Stdin = bytes.NewReader(c.Input)
 	cmd.Stdout = stdout

@@ -29,7 +29,6 @@ func TestSSH(t *testing.T) {
 		"an echo of the secret is hidden": {`tee /dev/stderr`, false, "  [redacted]\n", ""},
 		"a hash is shown":                 {`echo ` + hash + ` >&2`, false, "  " + hash + "\n", ""},
 		"escape sequences stay text":      {`printf "a\033[2J\r\n\n  b" >&2`, false, "  a [2J\n    b\n", ""},
-		"an expected error is hidden":     {`echo "error: old news" >&2; echo new >&2`, false, "  new\n", ""},
 		"a terminal ends the command":     {`read line; printf "%s\r\n" $line; exec sleep 600`, false, "", errTerminal.Error()},
 		"ssh fails":                       {`exit 255`, false, "", "ssh cannot connect or log in"},
 		"ssh has a RemoteCommand": {
@@ -42,7 +41,7 @@ func TestSSH(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var stderr strings.Builder
 			ssh := SSH{Command: "sh -c '" + c.script + "'", Sudo: c.sudo, Stderr: &stderr}
-			command := Command{Line: "run 'a b'", Input: []byte(secretLine + "\n"), Secret: true, Expected: "old news"}
+			command := Command{Line: "run 'a b'", Input: []byte(secretLine + "\n"), Secret: true}
 			got := ""
 			if _, err := ssh.Run(t.Context(), "b", command); err != nil {
 				got = err.Error()

@@ -280,12 +280,6 @@ func TestUpdate(t *testing.T) {
 			func(in *installation) { in.Force, in.onAsk = true, replying(map[string]string{"c": "ab"}) },
 			sent{toB, toC}, "warning: --force undoes the updates that c has.*<nil>", time.Second,
 		},
-		"an earlier release has no objection": {
-			func(in *installation) {
-				in.onAsk = onlyC(Output{Stderr: []byte("error: this is not a bundle, or its beginning is missing: …")}, errors.New("exit status 1"))
-			},
-			sent{toB, toC}, "warning: c runs an earlier release.*<nil>", time.Second,
-		},
 		"an unreachable host gets nothing": {
 			func(in *installation) { in.onAsk = onlyC(Output{}, errors.New("no route")) },
 			sent{toB}, "c: failed: no route\n.*b: updated.*the update of c has failed", time.Second,

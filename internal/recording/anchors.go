@@ -26,7 +26,7 @@ const annotationHost = "kuberelay/host" // the host that wrote the event: its go
 // anchors are the index entries that audit events name. Each directory of each host has its own chain.
 type anchors map[chainName]*chainAnchors
 
-// chainName identifies a chain. The events of v0.2.0 have no host.
+// chainName identifies a chain. The host is optional in an audit event.
 type chainName struct{ host, directory string }
 
 func (n chainName) String() string {

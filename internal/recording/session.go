@@ -14,7 +14,7 @@ import (
 // by the client.
 type Session struct {
 	ID          string   `json:"id"`             // the request's Audit-Id
-	Host        string   `json:"host,omitempty"` // the host that served the session; absent in v0.2.0
+	Host        string   `json:"host,omitempty"` // the host that served the session; optional in an index
 	Client      string   `json:"client"`
 	Person      string   `json:"person,omitempty"`
 	As          string   `json:"as,omitempty"` // the impersonated user

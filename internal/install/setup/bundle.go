@@ -47,7 +47,7 @@ type bundle struct {
 	// Needs are the paths of files that the operator must provide.
 	Needs []string `json:"needs,omitempty"`
 
-	// Releases up to v0.14.0 neither write nor read the following fields.
+	// A bundle may lack any of the following fields.
 
 	// Servers has each cluster's files for the state directory, by name: see [discovery.ExportCache].
 	Servers []map[string][]byte `json:"servers,omitempty"`
@@ -55,10 +55,10 @@ type bundle struct {
 	Certificates []json.RawMessage `json:"certificates,omitzero"`
 	// Sender is the state of the host that wrote the bundle.
 	Sender *history.State `json:"sender,omitempty"`
-	// Force tells the receiver not to compare that with its own. It is no flag, which an earlier release would refuse.
+	// Force tells the receiver not to compare that with its own.
 	Force bool `json:"force,omitempty"`
 
-	// Nor does v0.15.0 know the following ones.
+	// A host of v0.15.0 neither writes nor reads the following ones.
 
 	// Versions are those that the sender has had of the files and of the hosts.
 	Versions *history.Versions `json:"versions,omitempty"`

@@ -11,7 +11,7 @@ import (
 )
 
 // withKeptContext returns a shared file's content for another host. In a kubeconfig, the context that this host
-// uses becomes the current one, because a new host and an earlier release take that. If the context is in doubt, the
+// uses becomes the current one, because a host without a kept context takes that. If the context is in doubt, the
 // copy has no current context, so that only a host that knows its own can use it.
 func withKeptContext(cfg *config.Configuration, path string, content []byte) ([]byte, error) {
 	difference, doubt := cfg.KeptContexts.Compare(path)

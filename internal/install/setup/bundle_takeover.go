@@ -27,7 +27,7 @@ func (b *bundle) addRecord() (warnings []string) {
 
 // takeRecord adds the bundle's certificates to the record in a directory.
 func (b *bundle) takeRecord(dir string) (warnings []string) {
-	if b.Certificates == nil { // from an earlier release
+	if b.Certificates == nil { // the field is optional
 		return nil
 	}
 	if err := issued.Import(dir, b.Certificates); err != nil {

@@ -19,7 +19,7 @@ var errBusy = errors.New("another kuberelay init, hosts, clusters, users or rene
 
 // lockClusters waits until no other command changes the hosts, clusters or users of a configuration file.
 // It locks a temporary file, because a command may create or replace any other. It also locks the
-// CA key, as releases up to v0.7.0 do, which is enough in a read-only directory. It does not lock the
+// CA key, which is the only lock in a read-only directory. It does not lock the
 // directory, because every user who can read that could then block these commands.
 func lockClusters(ctx context.Context, configPath string) (unlock func(), err error) {
 	var temporary *os.File

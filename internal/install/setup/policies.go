@@ -63,18 +63,19 @@ func (e *configEdit) removePolicies(unused func(name string) bool) {
 	})
 }
 
-// isUnmodified reports whether a policy is a built-in one, as this release or v0.13.0 writes it.
+// isUnmodified reports whether a policy is a built-in one, in either form that a configuration may have: read-only
+// may lack its second exception.
 func isUnmodified(name string, policy node) bool {
 	original, ok := builtInPolicy(name)
 	if !ok {
 		return false
 	}
-	released := original.clone()
+	shorter := original.clone()
 	if name == readOnly {
-		exceptions := released.field("rules").item(0).field("except")
+		exceptions := shorter.field("rules").item(0).field("except")
 		exceptions.Content = exceptions.Content[:1] // without OpenShift's imagestreams/secrets
 	}
-	return reflect.DeepEqual(policy.clone(), original.clone()) || reflect.DeepEqual(policy.clone(), released)
+	return reflect.DeepEqual(policy.clone(), original.clone()) || reflect.DeepEqual(policy.clone(), shorter)
 }
 
 // narrowerThanRole returns a warning if a policy refuses what a ClusterRole is likely to allow.

@@ -12,8 +12,8 @@ import (
 )
 
 // startsFile maps each client to the cluster in which its kubeconfig starts, so that a later kubeconfig does not move
-// the client's commands to another cluster. It is separate from the configuration file, where earlier releases would
-// refuse a new field. Every later release must be able to read it.
+// the client's commands to another cluster. It is separate from the configuration file, whose format has no
+// field for it. Every later release must be able to read it.
 const startsFile = "start-clusters.json"
 
 // startsPath returns the path of the record of each [StartCluster], which an operator may edit.

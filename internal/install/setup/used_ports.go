@@ -25,7 +25,7 @@ type usedPorts map[int]string
 // readUsedPorts returns the ports recorded in dir, and the ports that cfg uses.
 func readUsedPorts(dir string, cfg *config.Configuration) (usedPorts, error) {
 	used := usedPorts{}
-	// Earlier releases kept no record, but added each cluster to the kubeconfig of the machine's users.
+	// The record may be missing or incomplete, but the kubeconfig of the machine's users has each cluster.
 	if k, err := kubeconfigfile.Load(filepath.Join(dir, clientKubeconfig)); err == nil {
 		for name, c := range k.Clusters {
 			if server, err := url.Parse(c.Server); err == nil {

@@ -73,7 +73,7 @@ func Author(edits []Edit, fallback Identity) Identity {
 	if slices.ContainsFunc(edits, func(e Edit) bool { return !reflect.DeepEqual(e.Identity, first) }) {
 		return Identity{}
 	}
-	return cmp.Or(first, fallback) // a bundle of v0.15.0 names nobody
+	return cmp.Or(first, fallback) // a bundle's author is optional
 }
 
 func readEdits(file, hash string) (edits []Edit) {

@@ -36,7 +36,7 @@ type Proxy struct {
 	Original   string `json:"context"`    // the context that the proxy uses
 	Kubeconfig string `json:"kubeconfig"` // the file with the context that points at the proxy
 	Port       int    `json:"port"`
-	TLS        bool   `json:"tls,omitempty"` // the proxy has a certificate; false if v0.15.0 or earlier has set it up
+	TLS        bool   `json:"tls,omitempty"` // the proxy has a certificate; without the field, it serves plain HTTP
 	Unit       string `json:"-"`             // without .socket or .service
 	Warning    string `json:"-"`             // what [User.Remove] could not do
 }

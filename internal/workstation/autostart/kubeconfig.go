@@ -26,7 +26,7 @@ const extension = kubecred.AutostartExtension
 // mark is the content of the extension.
 type mark struct {
 	Original  string  `json:"context"`
-	Namespace *string `json:"namespace,omitempty"` // the context's initial namespace; nil if v0.4.0 wrote the mark
+	Namespace *string `json:"namespace,omitempty"` // the context's initial namespace; nil if the mark does not record it
 }
 
 func (m mark) extensions() map[string]runtime.Object {

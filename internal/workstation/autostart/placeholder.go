@@ -24,7 +24,7 @@ func (k kubeconfig) placeholderName(p Proxy) string {
 	return name
 }
 
-// isPlaceholder reports whether a user was added for p, and has no credential of its own. v0.15.0 gave it no token.
+// isPlaceholder reports whether a user was added for p, and has no credential of its own. Its token is optional.
 func (p Proxy) isPlaceholder(u *api.AuthInfo) bool {
 	return u != nil && originalOf(u.Extensions) == p.Original && lacksCredential(u)
 }

@@ -4,7 +4,7 @@
 // A [Recorder] admits a [Shell], whose [Tap] sees the bytes of the upgraded connection before they are
 // forwarded. The tap's frame readers (websocket.go, spdy.go) split the bytes into channels, cast.go
 // turns the channels' data into events, and file.go writes the events. A directory holds the files, and
-// an index whose entries form a hash chain. [List] and [Verify] read a directory, with or without a
+// an index whose entries form a hash chain. [List] and [VerifyAll] read a directory, with or without a
 // daemon.
 //
 // The attach of kubectl debug is listed with its container's image and command, if the container was

@@ -32,7 +32,7 @@ func TestOneAuditLogOfHostsWithTheSamePath(t *testing.T) {
 		wantProblems(t, reports[1], "entry 4 is missing")
 
 		a.editIndex(func(l []string) []string { return append(l[:1], strings.Replace(l[1], `"host":"a"`, `"host":"c"`, 1)) })
-		report, err = Verify(t.Context(), a.path(), strings.NewReader(auditLog))
+		report, err = verifyOne(t.Context(), a.path(), strings.NewReader(auditLog))
 		must(t, err)
 		if !strings.Contains(fmt.Sprint(report.Problems), "entry 2 is not the one that the audit log has") {
 			t.Errorf("an index that names another host: %q", report.Problems)
@@ -49,7 +49,7 @@ func TestAnIndexThatWasCutBackToTheEntriesOfV020(t *testing.T) {
 		auditLog += strings.Replace(auditEvent(r.path(), removed.Chain), `:{`, fmt.Sprintf(`:{%q:"a",`, annotationHost), 1)
 		r.editIndex(func(l []string) []string { return l[:2] })
 		must(t, os.Remove(r.path(removed.File())))
-		report, err := Verify(t.Context(), r.path(), strings.NewReader(auditLog))
+		report, err := verifyOne(t.Context(), r.path(), strings.NewReader(auditLog))
 		must(t, err)
 		wantProblems(t, report, "missing")
 	})

@@ -42,7 +42,7 @@ func (f *Filter) latest(sessions []Session) []Session {
 }
 
 // List returns the recordings in a directory's index, the oldest first. A recording without an end time
-// is still running, or was running when its process crashed. List skips damaged entries: see [Verify].
+// is still running, or was running when its process crashed. List skips damaged entries: see [VerifyAll].
 func List(dir string, f Filter) ([]Session, error) {
 	if f.Limit > 0 && f.ID == "" {
 		for _, days := range []int{7, 90} { // try recent days first, which usually have enough sessions

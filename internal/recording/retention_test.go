@@ -144,7 +144,7 @@ func TestRetentionThatOvertakesVerifyIsNoProblem(t *testing.T) {
 		time.Sleep(day)
 		r.run("kept")
 		time.Sleep(day)
-		report, err := Verify(interrupting{t.Context(), sync.OnceFunc(func() { r.maintain() })}, r.path())
+		report, err := verifyOne(interrupting{t.Context(), sync.OnceFunc(func() { r.maintain() })}, r.path())
 		must(t, err)
 		r.wantDays("2000-01-03", "2000-01-04")
 		equal(t, []any{report.Problems, report.Checked, report.Running}, []any{[]string(nil), 1, 0})

@@ -191,7 +191,7 @@ func (c *connection) wantEvents(want ...string) {
 // wantProblems checks the directory as an auditor would: each problem has the next text.
 func (r *rig) wantProblems(want ...string) Report {
 	r.t.Helper()
-	report, err := Verify(context.Background(), r.config.Directory)
+	report, err := verifyOne(context.Background(), r.config.Directory)
 	must(r.t, err)
 	wantProblems(r.t, report, want...)
 	return report

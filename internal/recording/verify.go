@@ -16,7 +16,7 @@ import (
 	"strings"
 )
 
-// Report is what [Verify] has found. Its texts may quote what someone has put in the directory.
+// Report is what [VerifyAll] has found. Its texts may quote what someone has put in the directory.
 type Report struct {
 	Checked  int      `json:"checked"`  // files that match their hashes
 	Running  int      `json:"running"`  // files that have no hash yet
@@ -37,30 +37,23 @@ func (r *Report) RequireAnchor() {
 // maxProblems is how many problems a report lists.
 const maxProblems = 1000
 
-// Verify checks a directory's files against its index, the index's hash chain, and the index against
+// VerifyAll checks each directory's files against its index, the index's hash chain, and the index against
 // audit logs, which may come from several hosts. Without audit logs it cannot detect an index whose
 // whole chain was recomputed. A daemon may use the directory meanwhile.
-func Verify(ctx context.Context, dir string, auditLogs ...io.Reader) (Report, error) {
-	return singleReport(VerifyAll(ctx, []string{dir}, auditLogs...))
-}
-
-// VerifyAll is [Verify] for several directories, and reads the audit logs once. It returns a report
-// for each directory, and the notes about the audit logs.
+//
+// It reads the audit logs once. It returns a report for each directory, and the notes about the audit logs.
 func VerifyAll(ctx context.Context, dirs []string, auditLogs ...io.Reader) (reports []Report, notes []string, err error) {
 	return verifyAll(ctx, dirs, link{}, auditLogs)
 }
 
-// Verify is [Verify] for the recorder's directory. It also finds an index that has changed since
+// Verify is [VerifyAll] for the recorder's directory. It also finds an index that has changed since
 // the recorder opened it.
 func (r *Recorder) Verify(ctx context.Context, auditLogs ...io.Reader) (Report, error) {
 	d := r.settings.Load().directory
 	if d == nil {
 		return Report{}, errNoDirectory
 	}
-	return singleReport(verifyAll(ctx, []string{d.path}, d.head(), auditLogs))
-}
-
-func singleReport(reports []Report, notes []string, err error) (Report, error) {
+	reports, notes, err := verifyAll(ctx, []string{d.path}, d.head(), auditLogs)
 	if err != nil {
 		return Report{}, err
 	}

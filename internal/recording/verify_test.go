@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -100,7 +101,7 @@ func TestTheAuditLogAndTheDaemonShowAnIndexThatAgreesWithItself(t *testing.T) {
 			report, err = r.Verify(t.Context())
 			must(t, err)
 			wantProblems(t, report, want)
-			report, err = Verify(t.Context(), r.path(), strings.NewReader(auditLog))
+			report, err = verifyOne(t.Context(), r.path(), strings.NewReader(auditLog))
 			must(t, err)
 			wantProblems(t, report, want)
 		})
@@ -113,7 +114,7 @@ func TestAnIndexThatWasCutShortAndGoesOn(t *testing.T) {
 		r.editIndex(func(l []string) []string { return l[:4] })
 		must(t, os.Remove(r.path("id-003.cast")))
 		auditLog += auditEvent(r.path(), r.restart().run("later").Chain)
-		report, err := Verify(t.Context(), r.path(), strings.NewReader(auditLog))
+		report, err := verifyOne(t.Context(), r.path(), strings.NewReader(auditLog))
 		must(t, err)
 		wantProblems(t, report, "two different entries 6", "entry 6 is not the one that the audit log has")
 	})
@@ -125,7 +126,7 @@ func TestEachDirectoryOfAHostHasItsOwnChain(t *testing.T) {
 		second := newRig(t, Config{})
 		auditLog += auditEvent(second.path(), second.run("other output").Chain)
 		verify := func(r *rig) Report {
-			report, err := Verify(t.Context(), r.path(), strings.NewReader(auditLog))
+			report, err := verifyOne(t.Context(), r.path(), strings.NewReader(auditLog))
 			must(t, err)
 			return report
 		}
@@ -153,7 +154,7 @@ func TestARemovalWithoutAnAuditEventIsNamed(t *testing.T) {
 	r.run(strings.Repeat("x", 6000))
 	r.Close()
 	for auditLog, want := range map[string]bool{"": true, auditEvent(r.path(), r.noticed[0].Chain): false} {
-		report, err := Verify(t.Context(), r.path(), strings.NewReader(auditLog))
+		report, err := verifyOne(t.Context(), r.path(), strings.NewReader(auditLog))
 		must(t, err)
 		equal(t, strings.Contains(fmt.Sprint(report.Notes), "removed without an event in these audit logs: 1"), want)
 	}
@@ -161,16 +162,16 @@ func TestARemovalWithoutAnAuditEventIsNamed(t *testing.T) {
 
 func TestVerifyThatCannotBeDone(t *testing.T) {
 	r := newRig(t, Config{})
-	_, err := Verify(t.Context(), r.path())
+	_, err := verifyOne(t.Context(), r.path())
 	wantError(t, err, r.path())
 	_, err = List(r.path(), Filter{})
 	wantError(t, err, r.path())
 	r.run("")
-	_, err = Verify(t.Context(), r.path(), iotest.ErrReader(errors.New("broken")))
+	_, err = verifyOne(t.Context(), r.path(), iotest.ErrReader(errors.New("broken")))
 	wantError(t, err, "read the audit log: broken")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = Verify(ctx, r.path())
+	_, err = verifyOne(ctx, r.path())
 	wantError(t, err, "canceled")
 	r.Configure(Config{})
 	_, err = r.Verify(t.Context())
@@ -181,7 +182,7 @@ func TestAReportIsBounded(t *testing.T) {
 	r := newRig(t, Config{})
 	r.run("")
 	r.editIndex(func(l []string) []string { return append(l, strings.Repeat("x\n", maxProblems+5)) })
-	report, err := Verify(t.Context(), r.path())
+	report, err := verifyOne(t.Context(), r.path())
 	must(t, err)
 	equal(t, report.Problems[maxProblems:], []string{"and 5 more problems"})
 }
@@ -268,4 +269,14 @@ func TestAnEntryIsSyncedBeforeTheAuditLogHasIt(t *testing.T) {
 	r := newRig(t, Config{})
 	chain := r.run("").Chain
 	equal(t, []any{chain != "", r.settings.Load().directory.index.unsynced}, []any{true, []string(nil)})
+}
+
+// verifyOne is [VerifyAll] for one directory, whose report also gets the notes about the audit logs.
+func verifyOne(ctx context.Context, dir string, auditLogs ...io.Reader) (Report, error) {
+	reports, notes, err := VerifyAll(ctx, []string{dir}, auditLogs...)
+	if err != nil {
+		return Report{}, err
+	}
+	reports[0].Notes = append(notes, reports[0].Notes...)
+	return reports[0], nil
 }

@@ -93,8 +93,9 @@ func TestARecordedShellAndItsAuditEvent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	if report, err := recording.Verify(t.Context(), r.Path("sessions"), log); err != nil || report.Anchored != 1 || len(report.Problems) > 0 {
-		t.Errorf("verify: %+v, %v", report, err)
+	reports, _, err := recording.VerifyAll(t.Context(), []string{r.Path("sessions")}, log)
+	if err != nil || reports[0].Anchored != 1 || len(reports[0].Problems) > 0 {
+		t.Errorf("verify: %+v, %v", reports, err)
 	}
 	r.AwaitMetric(`kuberelay_recordings_total{result="complete"}`, "1")
 }

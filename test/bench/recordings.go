@@ -46,9 +46,9 @@ func (s *shellSetup) checkRecordings(ctx context.Context) error {
 			}
 		}
 	}
-	report, err := recording.Verify(ctx, s.directory)
-	if err == nil && (report.Checked != want || len(report.Problems) > 0) {
-		err = fmt.Errorf("the recordings do not verify: %.1000s", fmt.Sprintf("%+v", report))
+	reports, _, err := recording.VerifyAll(ctx, []string{s.directory})
+	if err == nil && (reports[0].Checked != want || len(reports[0].Problems) > 0) {
+		err = fmt.Errorf("the recordings do not verify: %.1000s", fmt.Sprintf("%+v", reports[0]))
 	}
 	return err
 }

@@ -81,7 +81,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err != nil {
 		return r, err
 	}
-	text, err := r.edit(ctx, o, socketunit.Resolve(ctx, old), used, e.document)
+	text, err := r.edit(ctx, o, socketunit.Resolve(ctx, old), used, e.Document)
 	if err != nil {
 		return r, err
 	}

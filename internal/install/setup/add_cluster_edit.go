@@ -14,19 +14,20 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
 // edit returns the text of a configuration with the cluster, its credential, listener and grants.
 func (r *AddedCluster) edit(
-	ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, file *document,
+	ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, file *yamledit.Document,
 ) ([]byte, error) {
-	file.root.field("clusters").add(fmt.Sprintf("name: %q\nkubeconfig: {path: %q}", o.Name, r.Kubeconfig))
-	file.root.list("credentials").add(fmt.Sprintf("{name: %q, tokenFile: %q}", o.Name, r.Token))
-	r.copyGrants(o, old, file.root.field("clients"))
-	if err := r.addListeners(ctx, o, old, used, file.root.field("listeners")); err != nil {
+	file.Root.Field("clusters").Add(fmt.Sprintf("name: %q\nkubeconfig: {path: %q}", o.Name, r.Kubeconfig))
+	file.Root.List("credentials").Add(fmt.Sprintf("{name: %q, tokenFile: %q}", o.Name, r.Token))
+	r.copyGrants(o, old, file.Root.Field("clients"))
+	if err := r.addListeners(ctx, o, old, used, file.Root.Field("listeners")); err != nil {
 		return nil, err
 	}
-	text, err := file.encode()
+	text, err := file.Encode()
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +40,7 @@ func (r *AddedCluster) edit(
 }
 
 // copyGrants copies each client's grants for the cluster o.GrantsLike to the new cluster.
-func (r *AddedCluster) copyGrants(o ClusterOptions, old *config.Configuration, clients node) {
+func (r *AddedCluster) copyGrants(o ClusterOptions, old *config.Configuration, clients yamledit.Node) {
 	for i := range old.Clients {
 		for j, g := range old.Clients[i].Grants {
 			if g.Cluster != o.GrantsLike {
@@ -50,13 +51,13 @@ func (r *AddedCluster) copyGrants(o ClusterOptions, old *config.Configuration, c
 					"run kuberelay users add %[1]s --cluster=%[3]s --credential-from=KUBECONFIG", old.Clients[i].Name, g.Cluster, o.Name))
 				continue
 			}
-			grants := clients.item(i).field("grants")
-			grant := grants.item(j).clone()
-			grant.set("cluster", strconv.Quote(o.Name))
+			grants := clients.Item(i).Field("grants")
+			grant := grants.Item(j).Clone()
+			grant.Set("cluster", strconv.Quote(o.Name))
 			if !credentialOf(old, g.Credential).Caller { // clients' own tokens are passed on to any cluster
-				grant.set("credential", strconv.Quote(o.Name))
+				grant.Set("credential", strconv.Quote(o.Name))
 			}
-			grants.addNode(grant)
+			grants.AddNode(grant)
 			r.Granted = append(r.Granted, old.Clients[i].Name)
 		}
 	}
@@ -76,7 +77,7 @@ func credentialOf(cfg *config.Configuration, name string) *auth.CredentialConfig
 // to new ports for the new cluster. A cluster needs its own port because some clients drop /clusters/NAME
 // from a server's URL.
 func (r *AddedCluster) addListeners(
-	ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, list node,
+	ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, list yamledit.Node,
 ) error {
 	first := listenerForKubectl(old)
 	if first < 0 {
@@ -105,26 +106,26 @@ func (r *AddedCluster) addListeners(
 		name := strings.TrimSuffix(model.Name, "-"+model.Cluster) + "-" + o.Name
 		held[port] = name
 		wanted = 0
-		entry := list.item(i).clone()
-		entry.set("name", strconv.Quote(name))
-		entry.set("cluster", strconv.Quote(o.Name))
-		if address := entry.field("address"); address.Node != nil && strings.HasPrefix(address.Value, "systemd:") {
-			address.setText(model.Address) // kuberelay opens the new port itself
+		entry := list.Item(i).Clone()
+		entry.Set("name", strconv.Quote(name))
+		entry.Set("cluster", strconv.Quote(o.Name))
+		if address := entry.Field("address"); address.Node != nil && strings.HasPrefix(address.Value, "systemd:") {
+			address.SetText(model.Address) // kuberelay opens the new port itself
 		}
 		for _, key := range []string{"address", "advertiseURL"} {
-			if value := entry.field(key); value.Node != nil {
-				value.setText(withPort(value.Value, port))
+			if value := entry.Field(key); value.Node != nil {
+				value.SetText(withPort(value.Value, port))
 			}
 		}
 		if shared, _ := hosts.ParseSharedName(model.SharedName); shared.Port != "" {
-			entry.remove("sharedName")
+			entry.Remove("sharedName")
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s leads only to the listener %s, where %s has the path /clusters/%[3]s: see docs/one-name.md",
 				model.SharedName, model.Name, o.Name))
 		} else if shared.Host != "" {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("if %s is a load balancer, have it pass the port %d on as well",
 				shared.Host, port))
 		}
-		list.addNode(entry)
+		list.AddNode(entry)
 		if own, _ := portOf(model.Address); model.AdvertiseURL != "" && withPort(model.AdvertiseURL, own) != model.AdvertiseURL {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("clients reach the listener %s at another port than its own: pass the port %d on as well, or change the advertiseURL of %s",
 				model.Name, port, name))

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
 // UserOptions say which user gets access to a cluster.
@@ -222,7 +223,7 @@ func (a *addition) editGrant() error {
 			"to renew the credential, use --replace with --credential-from", a.Name, a.Cluster)
 	}
 	a.Policy = cmp.Or(a.options.Policy, a.Policy)
-	a.root.field("clients").item(a.client).field("grants").item(i).field("policy").setText(a.Policy)
+	a.Root.Field("clients").Item(a.client).Field("grants").Item(i).Field("policy").SetText(a.Policy)
 	return a.ensurePolicy(a.Policy)
 }
 
@@ -232,21 +233,21 @@ func (a *addition) addGrant() error {
 		a.Credential = usercred.Name(a.Cluster, a.Client)
 		a.Policy = cmp.Or(a.options.Policy, everything)
 		a.File = filepath.Join(a.dir, usercred.File(a.Cluster, a.Client))
-		a.root.list("credentials").add(fmt.Sprintf("{name: %q, kubeconfig: {path: %q}}", a.Credential, a.File))
+		a.Root.List("credentials").Add(fmt.Sprintf("{name: %q, kubeconfig: {path: %q}}", a.Credential, a.File))
 	} else {
 		if err := a.chooseImpersonation(); err != nil {
 			return err
 		}
 		impersonate = fmt.Sprintf("impersonate: {user: %q}, ", a.Name)
 	}
-	grant := literal(fmt.Sprintf("{cluster: %q, credential: %q, %spolicy: %q}", a.Cluster, a.Credential, impersonate, a.Policy))
+	grant := yamledit.Literal(fmt.Sprintf("{cluster: %q, credential: %q, %spolicy: %q}", a.Cluster, a.Credential, impersonate, a.Policy))
 	a.inheritRecording(grant)
-	if clients := a.root.list("clients"); a.client >= 0 {
-		clients.item(a.client).list("grants").addNode(grant)
+	if clients := a.Root.List("clients"); a.client >= 0 {
+		clients.Item(a.client).List("grants").AddNode(grant)
 	} else {
-		client := literal(fmt.Sprintf("name: %q\n%s\ngrants: []", a.Client, a.newMatch()))
-		client.field("grants").addNode(grant)
-		clients.addNode(client)
+		client := yamledit.Literal(fmt.Sprintf("name: %q\n%s\ngrants: []", a.Client, a.newMatch()))
+		client.Field("grants").AddNode(grant)
+		clients.AddNode(client)
 	}
 	if a.client < 0 && a.Unix {
 		a.Warnings = append(a.Warnings, approverWarnings(a.old, a.Name)...)

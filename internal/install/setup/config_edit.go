@@ -9,11 +9,12 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
 // configEdit is a configuration file while a command changes it. Other commands wait until unlock is called.
 type configEdit struct {
-	*document
+	*yamledit.Document
 	path, dir string
 	oldText   []byte
 	old       *config.Configuration
@@ -31,7 +32,7 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 		return nil, err
 	}
 	if e.oldText, e.old, err = readConfiguration(path); err == nil {
-		e.document, err = parseDocument(e.oldText)
+		e.Document, err = yamledit.Parse(e.oldText)
 	}
 	if err != nil {
 		e.release()
@@ -54,7 +55,7 @@ func (e *configEdit) unlock() {
 
 // result returns the edited file as text and parsed.
 func (e *configEdit) result() (replacement, *config.Configuration, error) {
-	text, err := e.encode()
+	text, err := e.Encode()
 	if err != nil {
 		return replacement{}, nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
 // Grown says how an installation was prepared for further hosts.
@@ -33,7 +34,7 @@ type conversion struct {
 	Grown
 	paths     Paths
 	old       *config.Configuration
-	file      *document
+	file      *yamledit.Document
 	disk      *disk
 	authority *authority.Authority
 }
@@ -54,7 +55,7 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 		g.disk.owner = nil
 	}
 	g.old = e.old
-	g.file = e.document
+	g.file = e.Document
 	if g.old.Host != nil {
 		return r, fmt.Errorf("this machine is already the host %s of an installation: add others with kuberelay hosts add",
 			g.old.Host.Name)
@@ -75,11 +76,11 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 		return r, err
 	}
 	g.disk.public(g.paths.HostFile, encodeHost(g.Host))
-	g.file.root.set("hostFile", strconv.Quote(g.paths.HostFile))
+	g.file.Root.Set("hostFile", strconv.Quote(g.paths.HostFile))
 	if err := errors.Join(g.editListeners(), g.editGossip(), g.disk.err); err != nil {
 		return r, err
 	}
-	edited, err := g.file.encode()
+	edited, err := g.file.Encode()
 	if err == nil {
 		_, err = config.Parse(edited, g.Config)
 	}
@@ -124,15 +125,15 @@ func splitAddress(address string) (host, port string) {
 }
 
 // usePlaceholder replaces this host's name or address with {host} or {address}, in a host:port or host value.
-func (g *conversion) usePlaceholder(value node) {
+func (g *conversion) usePlaceholder(value yamledit.Node) {
 	if value.Node == nil {
 		return
 	}
 	switch host, port := splitAddress(value.Value); {
 	case host == g.Host.Address:
-		value.setText(strings.TrimSuffix("{address}:"+port, ":"))
+		value.SetText(strings.TrimSuffix("{address}:"+port, ":"))
 	case strings.EqualFold(host, g.Host.Name):
-		value.setText(strings.TrimSuffix("{host}:"+port, ":"))
+		value.SetText(strings.TrimSuffix("{host}:"+port, ":"))
 	case net.ParseIP(host).IsGlobalUnicast():
 		g.Warnings = append(g.Warnings, fmt.Sprintf("the configuration has the address %s, which other hosts may not have: check it before you add one",
 			value.Value))
@@ -141,20 +142,20 @@ func (g *conversion) usePlaceholder(value node) {
 
 // editListeners advertises the listeners that clients on other machines can use, or adds one.
 func (g *conversion) editListeners() error {
-	list := g.file.root.field("listeners")
+	list := g.file.Root.Field("listeners")
 	advertised := false
 	ports := []string(nil)
 	for i := range g.old.Listeners {
 		l := &g.old.Listeners[i]
-		entry := list.item(i)
+		entry := list.Item(i)
 		host, port := splitAddress(l.Address)
 		if host != "127.0.0.1" || g.Host.Address == host {
 			ports = append(ports, port)
 		}
-		g.usePlaceholder(entry.field("address"))
+		g.usePlaceholder(entry.Field("address"))
 		for j, name := range l.Hosts {
 			if name == g.Host.Address || strings.EqualFold(name, g.Host.Name) {
-				g.usePlaceholder(entry.field("hosts").item(j))
+				g.usePlaceholder(entry.Field("hosts").Item(j))
 			}
 		}
 		if u, err := url.Parse(l.AdvertiseURL); err == nil && l.AdvertiseURL != "" {
@@ -169,7 +170,7 @@ func (g *conversion) editListeners() error {
 			g.Changes = append(g.Changes, "advertiseURL for the listener "+l.Name)
 		}
 		advertised = true
-		entry.set("advertiseURL", strconv.Quote("https://{host}:"+port))
+		entry.Set("advertiseURL", strconv.Quote("https://{host}:"+port))
 	}
 	if !advertised {
 		g.addListener(list, ports)
@@ -187,7 +188,7 @@ func (g *conversion) hasHostCertificate(l *config.Listener) bool {
 }
 
 // addListener adds a listener for clients on other machines, at the first free port from 8443.
-func (g *conversion) addListener(list node, taken []string) {
+func (g *conversion) addListener(list yamledit.Node, taken []string) {
 	port := 8443
 	for slices.Contains(taken, strconv.Itoa(port)) {
 		port++
@@ -195,7 +196,7 @@ func (g *conversion) addListener(list node, taken []string) {
 	dir := filepath.Dir(g.Config)
 	c := certificate{certFile: filepath.Join(dir, "remote.crt"), keyFile: filepath.Join(dir, "remote.key")}
 	g.disk.certificate(c, g.authority, g.Host)
-	list.add(fmt.Sprintf(`name: remote
+	list.Add(fmt.Sprintf(`name: remote
 mode: shared
 cluster: %q
 address: "{address}:%d"
@@ -208,29 +209,29 @@ tls: {certFile: %q, keyFile: %q, clientCAFile: %q}`, g.old.Listeners[0].Cluster,
 
 // editGossip adds the gossip and relay settings that are missing.
 func (g *conversion) editGossip() error {
-	g.usePlaceholder(g.file.root.field("admin").field("address"))
-	g.usePlaceholder(g.file.root.field("admin").field("metricsAddress"))
+	g.usePlaceholder(g.file.Root.Field("admin").Field("address"))
+	g.usePlaceholder(g.file.Root.Field("admin").Field("metricsAddress"))
 	text, err := render("gossip", g.paths)
 	if err != nil {
 		return err
 	}
-	fresh, err := parseDocument(text)
+	fresh, err := yamledit.Parse(text)
 	if err != nil {
 		return err
 	}
-	section := g.file.root.field("gossip")
-	section.remove("nodeName")
-	g.usePlaceholder(section.field("bindAddress"))
-	g.usePlaceholder(section.field("advertiseAddress"))
-	g.usePlaceholder(section.field("relay").field("bindAddress"))
+	section := g.file.Root.Field("gossip")
+	section.Remove("nodeName")
+	g.usePlaceholder(section.Field("bindAddress"))
+	g.usePlaceholder(section.Field("advertiseAddress"))
+	g.usePlaceholder(section.Field("relay").Field("bindAddress"))
 	switch {
 	case g.old.Gossip.Relay.Enabled():
 		return nil
 	case g.old.Gossip.Enabled():
-		section.put("relay", fresh.root.field("gossip").field("relay"))
+		section.Put("relay", fresh.Root.Field("gossip").Field("relay"))
 		g.Changes = append(g.Changes, "a relay at TCP port 7947")
 	default:
-		g.file.root.put("gossip", fresh.root.field("gossip"))
+		g.file.Root.Put("gossip", fresh.Root.Field("gossip"))
 		g.disk.secret(g.paths.GossipKey, []byte(gossip.NewKey()+"\n"))
 		g.Changes = append(g.Changes, "gossip at TCP and UDP port 7946, and a relay at TCP port 7947")
 	}

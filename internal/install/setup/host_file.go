@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
 // encodeHost returns the content of a host file.
@@ -47,21 +48,21 @@ func editPeers(path string, unwanted func(config.HostPeer) bool, added ...config
 	if _, err := strictyaml.Decode(before, &h); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	file, err := parseDocument(before)
+	file, err := yamledit.Parse(before)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	file.root.removeItems("peers", func(i int) bool { return unwanted(h.Peers[i]) })
+	file.Root.RemoveItems("peers", func(i int) bool { return unwanted(h.Peers[i]) })
 	kept := slices.DeleteFunc(h.Peers, unwanted)
 	for _, peer := range added {
-		peers := file.root.list("peers")
+		peers := file.Root.List("peers")
 		if i := slices.IndexFunc(kept, func(p config.HostPeer) bool { return p.Name == peer.Name }); i >= 0 {
-			peers.item(i).set("address", fmt.Sprintf("%q", peer.Address))
+			peers.Item(i).Set("address", fmt.Sprintf("%q", peer.Address))
 		} else {
-			peers.add(fmt.Sprintf("{name: %q, address: %q}", peer.Name, peer.Address))
+			peers.Add(fmt.Sprintf("{name: %q, address: %q}", peer.Name, peer.Address))
 		}
 	}
-	after, err := file.encode()
+	after, err := file.Encode()
 	if err != nil {
 		return nil, err
 	}

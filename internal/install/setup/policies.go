@@ -7,6 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
 // The policies that the configuration's template defines.
@@ -27,15 +28,15 @@ func PolicyNames(cfg *config.Configuration) []string {
 }
 
 // builtInPolicy returns a policy of the template.
-func builtInPolicy(name string) (_ node, ok bool) {
+func builtInPolicy(name string) (_ yamledit.Node, ok bool) {
 	if name != readOnly && name != everything {
-		return node{}, false
+		return yamledit.Node{}, false
 	}
 	text, err := render("policy", name)
 	if err != nil {
-		return node{}, false
+		return yamledit.Node{}, false
 	}
-	return literal(string(text)).item(0), true
+	return yamledit.Literal(string(text)).Item(0), true
 }
 
 // ensurePolicy adds a built-in policy, unless the configuration has a policy of that name.
@@ -49,33 +50,33 @@ func (e *configEdit) ensurePolicy(name string) error {
 	if !ok {
 		return fmt.Errorf("--policy: there is no policy %q: choose among %s", name, message.List(PolicyNames(e.old)))
 	}
-	e.root.list("policies").addNode(policy)
+	e.Root.List("policies").AddNode(policy)
 	return nil
 }
 
 // removePolicies removes unused, unmodified built-in policies, but never the configuration's only policy.
 // [configEdit.ensurePolicy] can add them again.
 func (e *configEdit) removePolicies(unused func(name string) bool) {
-	list := e.root.field("policies")
-	e.root.removeItems("policies", func(i int) bool {
+	list := e.Root.Field("policies")
+	e.Root.RemoveItems("policies", func(i int) bool {
 		name := e.old.Policies[i].Name
-		return unused(name) && len(list.Content) > 1 && isUnmodified(name, list.item(i))
+		return unused(name) && len(list.Content) > 1 && isUnmodified(name, list.Item(i))
 	})
 }
 
 // isUnmodified reports whether a policy is a built-in one, in either form that a configuration may have: read-only
 // may lack its second exception.
-func isUnmodified(name string, policy node) bool {
+func isUnmodified(name string, policy yamledit.Node) bool {
 	original, ok := builtInPolicy(name)
 	if !ok {
 		return false
 	}
-	shorter := original.clone()
+	shorter := original.Clone()
 	if name == readOnly {
-		exceptions := shorter.field("rules").item(0).field("except")
+		exceptions := shorter.Field("rules").Item(0).Field("except")
 		exceptions.Content = exceptions.Content[:1] // without OpenShift's imagestreams/secrets
 	}
-	return reflect.DeepEqual(policy.clone(), original.clone()) || reflect.DeepEqual(policy.clone(), shorter)
+	return reflect.DeepEqual(policy.Clone(), original.Clone()) || reflect.DeepEqual(policy.Clone(), shorter)
 }
 
 // narrowerThanRole returns a warning if a policy refuses what a ClusterRole is likely to allow.

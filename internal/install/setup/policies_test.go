@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
 func TestTheReadOnlyPolicyReturnsNoSecretsOfImageStreams(t *testing.T) {
@@ -33,10 +34,10 @@ func TestTheReadOnlyPolicyOfAnEarlierReleaseCountsAsUnmodified(t *testing.T) {
 		t.Fatal(err)
 	}
 	current, _ := builtInPolicy(readOnly)
-	released := literal(string(text)).field("policies").item(0)
-	edited := literal(strings.Replace(string(text), "[secrets]", "[secrets, configmaps]", 1)).field("policies").item(0)
+	released := yamledit.Literal(string(text)).Field("policies").Item(0)
+	edited := yamledit.Literal(strings.Replace(string(text), "[secrets]", "[secrets, configmaps]", 1)).Field("policies").Item(0)
 	for name, c := range map[string]struct {
-		policy node
+		policy yamledit.Node
 		want   bool
 	}{"current": {current, true}, "released": {released, true}, "edited": {edited, false}} {
 		if got := isUnmodified(readOnly, c.policy); got != c.want {

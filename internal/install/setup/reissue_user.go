@@ -103,9 +103,9 @@ func chooseAuth(c *config.Client, wanted Auth) (Auth, error) {
 // replaceTokens leaves a client no token or, for [AuthToken], one that expires when the last of its tokens did.
 func (e *configEdit) replaceTokens(client int, auth Auth, hash string) error {
 	matches := e.old.Clients[client].Match
-	entry := e.root.field("clients").item(client)
+	entry := e.Root.Field("clients").Item(client)
 	if auth != AuthToken {
-		entry.removeItems("match", func(i int) bool { return isToken(matches[i]) })
+		entry.RemoveItems("match", func(i int) bool { return isToken(matches[i]) })
 		return nil
 	}
 	last := slices.IndexFunc(matches, isToken)
@@ -118,8 +118,8 @@ func (e *configEdit) replaceTokens(client int, auth Auth, hash string) error {
 		return fmt.Errorf("the token of %s %s, and a new one would keep that date: first change or delete its expires in %s",
 			e.old.Clients[client].Name, describeExpiry(expires), e.path)
 	}
-	entry.field("match").item(last).field("tokenSHA256").setText(hash)
-	entry.removeItems("match", func(i int) bool { return i != last && isToken(matches[i]) })
+	entry.Field("match").Item(last).Field("tokenSHA256").SetText(hash)
+	entry.RemoveItems("match", func(i int) bool { return i != last && isToken(matches[i]) })
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
 // RemovedCluster says what was removed.
@@ -44,7 +45,7 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	if err != nil {
 		return r, err
 	}
-	text, err := withoutCluster(e.document, old, o.Name)
+	text, err := withoutCluster(e.Document, old, o.Name)
 	if err != nil {
 		return r, err
 	}
@@ -90,9 +91,9 @@ func checkRemovable(cfg *config.Configuration, name, file string) error {
 
 // withoutCluster returns the text of a configuration without a cluster, its listeners, its grants, and
 // the credentials that nothing else uses.
-func withoutCluster(file *document, cfg *config.Configuration, name string) ([]byte, error) {
-	file.root.removeItems("clusters", func(i int) bool { return cfg.Clusters[i].Name == name })
-	file.root.removeItems("listeners", func(i int) bool { return cfg.Listeners[i].Cluster == name })
+func withoutCluster(file *yamledit.Document, cfg *config.Configuration, name string) ([]byte, error) {
+	file.Root.RemoveItems("clusters", func(i int) bool { return cfg.Clusters[i].Name == name })
+	file.Root.RemoveItems("listeners", func(i int) bool { return cfg.Listeners[i].Cluster == name })
 	// here and elsewhere record where each credential is used.
 	here := map[string]bool{name: true}
 	elsewhere := map[string]bool{}
@@ -105,7 +106,7 @@ func withoutCluster(file *document, cfg *config.Configuration, name string) ([]b
 	}
 	for i := range cfg.Clients {
 		grants := cfg.Clients[i].Grants
-		file.root.field("clients").item(i).removeItems("grants", func(j int) bool { return grants[j].Cluster == name })
+		file.Root.Field("clients").Item(i).RemoveItems("grants", func(j int) bool { return grants[j].Cluster == name })
 		for _, g := range grants {
 			note(g.Credential, g.Cluster)
 		}
@@ -116,8 +117,8 @@ func withoutCluster(file *document, cfg *config.Configuration, name string) ([]b
 			note(t.Credential, t.Cluster)
 		}
 	}
-	file.root.removeItems("credentials", func(i int) bool {
+	file.Root.RemoveItems("credentials", func(i int) bool {
 		return here[cfg.Credentials[i].Name] && !elsewhere[cfg.Credentials[i].Name]
 	})
-	return file.encode()
+	return file.Encode()
 }

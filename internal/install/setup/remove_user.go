@@ -104,8 +104,8 @@ func (e *configEdit) removeClient(client int) {
 	only := func(uses func(config.Grant) bool) bool {
 		return slices.ContainsFunc(own, uses) && !anyGrant(others, uses)
 	}
-	e.root.removeItem("clients", client)
-	e.root.removeItems("credentials", func(i int) bool {
+	e.Root.RemoveItem("clients", client)
+	e.Root.RemoveItems("credentials", func(i int) bool {
 		name := e.old.Credentials[i].Name
 		return only(func(g config.Grant) bool { return g.Credential == name }) && storedFile(e.old, name) != ""
 	})

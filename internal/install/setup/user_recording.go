@@ -1,9 +1,13 @@
 package setup
 
+import (
+	"github.com/kuberelay/kuberelay/internal/text/yamledit"
+)
+
 // inheritRecording makes a new grant record exec sessions if any ordinary grant of its cluster does. The grant also
 // gets the first of their notices, so that the user is not recorded unawares while others are told.
-func (a *addition) inheritRecording(grant node) {
-	var notice node // as it is written, since it may have a placeholder such as {host}
+func (a *addition) inheritRecording(grant yamledit.Node) {
+	var notice yamledit.Node // as it is written, since it may have a placeholder such as {host}
 	notices := make(map[string]bool)
 	unrecorded := false
 	for i := range a.old.Clients {
@@ -19,16 +23,16 @@ func (a *addition) inheritRecording(grant node) {
 			notices[g.RecordNotice] = true
 			if a.RecordNotice == "" && g.RecordNotice != "" {
 				a.RecordNotice = g.RecordNotice
-				notice = a.root.field("clients").item(i).field("grants").item(j).field("recordNotice")
+				notice = a.Root.Field("clients").Item(i).Field("grants").Item(j).Field("recordNotice")
 			}
 		}
 	}
 	if !a.Record {
 		return
 	}
-	grant.set("record", "true")
+	grant.Set("record", "true")
 	if notice.Node != nil {
-		grant.put("recordNotice", notice.clone())
+		grant.Put("recordNotice", notice.Clone())
 	}
 	if unrecorded {
 		a.warn("only some grants for the cluster %s record exec sessions, and the new one does: "+

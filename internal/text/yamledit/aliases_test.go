@@ -1,4 +1,4 @@
-package setup
+package yamledit
 
 import (
 	"fmt"
@@ -29,41 +29,41 @@ const sharedGrants = `clients:
 
 func TestAnEditKeepsTheAliasesThatStillHaveTheirValue(t *testing.T) {
 	const plain = "\n  - {cluster: prod, policy: view}"
-	grants := func(d *document, client int) node { return d.root.field("clients").item(client).field("grants") }
+	grants := func(d *Document, client int) Node { return d.Root.Field("clients").Item(client).Field("grants") }
 	for _, tc := range []struct {
 		name     string
-		edit     func(*document)
+		edit     func(*Document)
 		replaced []string // pairs of old and new text
 	}{
-		{"no change", func(*document) {}, nil},
-		{"a change at an alias", func(d *document) { grants(d, 2).item(0).set("policy", "edit") },
+		{"no change", func(*Document) {}, nil},
+		{"a change at an alias", func(d *Document) { grants(d, 2).Item(0).Set("policy", "edit") },
 			[]string{"grants: *all\n", "grants:\n  - {cluster: prod, policy: edit}\n"}},
-		{"a change at the anchor", func(d *document) { grants(d, 0).item(0).set("cluster", "dev") }, []string{
+		{"a change at the anchor", func(d *Document) { grants(d, 0).Item(0).Set("cluster", "dev") }, []string{
 			"&view {cluster: prod", "&view {cluster: dev", " *all # as ann", "\n  # as ann" + plain, " *all", plain,
 			"*view, ", "*view, cluster: prod, ",
 		}},
-		{"the same change everywhere", func(d *document) {
+		{"the same change everywhere", func(d *Document) {
 			for client := range 4 {
-				grants(d, client).item(0).set("cluster", "dev")
+				grants(d, client).Item(0).Set("cluster", "dev")
 			}
 		}, []string{"prod", "dev"}},
-		{"the anchor is removed", func(d *document) { d.root.removeItem("clients", 0) }, []string{
+		{"the anchor is removed", func(d *Document) { d.Root.RemoveItem("clients", 0) }, []string{
 			"- name: ann\n  grants: &all\n  - &view {cluster: prod, policy: view}\n", "",
 			"*all # as ann", "&all\n  # as ann" + plain, "<<: *view", "cluster: prod",
 		}},
-		{"a merged field is removed", func(d *document) { grants(d, 3).item(0).remove("cluster") }, []string{"<<: *view, ", ""}},
-		{"a field is removed that hid a merged one", func(d *document) { grants(d, 3).item(0).remove("policy") },
+		{"a merged field is removed", func(d *Document) { grants(d, 3).Item(0).Remove("cluster") }, []string{"<<: *view, ", ""}},
+		{"a field is removed that hid a merged one", func(d *Document) { grants(d, 3).Item(0).Remove("policy") },
 			[]string{"<<: *view, policy: edit", "cluster: prod"}},
-		{"a merged mapping is copied", func(d *document) { grants(d, 3).addNode(grants(d, 3).item(0).clone()) },
+		{"a merged mapping is copied", func(d *Document) { grants(d, 3).AddNode(grants(d, 3).Item(0).Clone()) },
 			[]string{"edit}\n", "edit}\n  - {cluster: prod, policy: edit}\n"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			d, err := parseDocument([]byte(sharedGrants))
+			d, err := Parse([]byte(sharedGrants))
 			if err != nil {
 				t.Fatal(err)
 			}
 			tc.edit(d)
-			got, err := d.encode()
+			got, err := d.Encode()
 			if diff := cmp.Diff(strings.NewReplacer(tc.replaced...).Replace(sharedGrants), string(got)); err != nil || diff != "" {
 				t.Errorf("%v (-want +got)\n%s", err, diff)
 			}
@@ -114,9 +114,9 @@ func mappingsAndLists(value any, path []any) (paths [][]any) {
 	return append(paths, path)
 }
 
-func valueOf(t *testing.T, d *document) (value any) {
+func valueOf(t *testing.T, d *Document) (value any) {
 	t.Helper()
-	text, err := d.encode()
+	text, err := d.Encode()
 	if err == nil {
 		err = strictyaml.Unmarshal(text, &value)
 	}
@@ -134,16 +134,16 @@ func TestEditsHaveTheSameResultWithAliasesAsWithout(t *testing.T) {
 	writtenOut, _ := yaml.Marshal(original)
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		aliased, _ := parseDocument([]byte(manyAliases))
-		plain, _ := parseDocument(writtenOut)
+		aliased, _ := Parse([]byte(manyAliases))
+		plain, _ := Parse(writtenOut)
 		value := original
 		for step := range 4 {
 			paths := mappingsAndLists(value, nil)
 			path := paths[random.IntN(len(paths))]
 			edit := random.IntN(3)
 			choice := random.Int()
-			for _, d := range []*document{aliased, plain} {
-				editAt(d.root, path, edit, choice, fmt.Sprint("new", step))
+			for _, d := range []*Document{aliased, plain} {
+				editAt(d.Root, path, edit, choice, fmt.Sprint("new", step))
 			}
 			value = valueOf(t, plain)
 			if diff := cmp.Diff(value, valueOf(t, aliased)); diff != "" {
@@ -154,12 +154,12 @@ func TestEditsHaveTheSameResultWithAliasesAsWithout(t *testing.T) {
 }
 
 // editAt adds (0), removes (1) or replaces (2) an element of the collection at path.
-func editAt(n node, path []any, edit, choice int, text string) {
+func editAt(n Node, path []any, edit, choice int, text string) {
 	for _, step := range path {
 		if key, ok := step.(string); ok {
-			n = n.field(key)
+			n = n.Field(key)
 		} else {
-			n = n.item(step.(int))
+			n = n.Item(step.(int))
 		}
 	}
 	var keys []string
@@ -169,38 +169,38 @@ func editAt(n node, path []any, edit, choice int, text string) {
 	slices.Sort(keys)
 	switch adds := edit == 0 || len(keys) == 0; {
 	case n.Kind == yaml.SequenceNode && adds:
-		n.add(text)
+		n.Add(text)
 	case n.Kind == yaml.SequenceNode:
 		i := choice % len(n.Content)
 		n.Content = slices.Delete(n.Content, i, i+1)
 	case adds:
-		n.set(text, text)
+		n.Set(text, text)
 	case edit == 1:
-		n.remove(keys[choice%len(keys)])
+		n.Remove(keys[choice%len(keys)])
 	default:
-		n.set(keys[choice%len(keys)], text)
+		n.Set(keys[choice%len(keys)], text)
 	}
 }
 
 func TestAMergeKeyThatIsWrittenOutLeavesItsCommentInPlace(t *testing.T) {
-	d, err := parseDocument([]byte("a: &a {one: 1}\nb:\n  <<: *a # as a\n  two: 2\nc: 3\n"))
+	d, err := Parse([]byte("a: &a {one: 1}\nb:\n  <<: *a # as a\n  two: 2\nc: 3\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.root.remove("a")
-	got, err := d.encode()
+	d.Root.Remove("a")
+	got, err := d.Encode()
 	if want := "b:\n  # as a\n  one: 1\n  two: 2\nc: 3\n"; string(got) != want {
 		t.Errorf("%q, %v, want %q", got, err, want)
 	}
 }
 
 func TestAnEditKeepsTheCommentsOfEmptyDocuments(t *testing.T) {
-	d, err := parseDocument([]byte("---\n# managed\n---\nname: \"a #1\"\n---\n# end\n"))
+	d, err := Parse([]byte("---\n# managed\n---\nname: \"a #1\"\n---\n# end\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.root.set("port", "2")
-	got, err := d.encode()
+	d.Root.Set("port", "2")
+	got, err := d.Encode()
 	if want := "# managed\nname: \"a #1\"\nport: 2\n\n# end\n"; string(got) != want {
 		t.Errorf("%q, %v, want %q", got, err, want)
 	}

@@ -1,4 +1,4 @@
-package setup
+package yamledit
 
 import (
 	"slices"
@@ -63,9 +63,9 @@ func keepsValuesAndComments(t *testing.T, file string) {
 			if yaml.Unmarshal(text, &want) != nil {
 				continue // the comment has ended a block scalar
 			}
-			d, err := parseDocument(text)
+			d, err := Parse(text)
 			if err == nil {
-				text, err = d.encode()
+				text, err = d.Encode()
 			}
 			if err == nil {
 				err = yaml.Unmarshal(text, &got)
@@ -78,14 +78,14 @@ func keepsValuesAndComments(t *testing.T, file string) {
 }
 
 func TestADocumentKeepsUnquotedPlaceholdersAndTheCommentsOfChangedFields(t *testing.T) {
-	d, err := parseDocument([]byte("hosts: [{host}]\n# heading\nold: 1\nadmin: {address: }\nport: 1 # why\n"))
+	d, err := Parse([]byte("hosts: [{host}]\n# heading\nold: 1\nadmin: {address: }\nport: 1 # why\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.root.remove("old")
-	d.root.set("port", "2")
+	d.Root.Remove("old")
+	d.Root.Set("port", "2")
 	const want = "hosts: [\"{host}\"]\n# heading\nadmin: {address: null}\nport: 2 # why\n"
-	if got, err := d.encode(); string(got) != want {
+	if got, err := d.Encode(); string(got) != want {
 		t.Errorf("%q, %v, want %q", got, err, want)
 	}
 }

@@ -1,4 +1,4 @@
-package setup
+package yamledit
 
 import (
 	"bytes"
@@ -16,12 +16,12 @@ import (
 
 // Package yaml does not write every document as it has read it. This file works around that.
 
-// encode returns the document's text, after it has checked that the text has the document's values.
-func (d *document) encode() ([]byte, error) {
+// Encode returns the document's text, after it has checked that the text has the document's values.
+func (d *Document) Encode() ([]byte, error) {
 	written := d.withAliases()
-	written.root.walk(node.fixFlowStyle)
-	for _, simplify := range []func(node){func(node) {}, node.quoteLines, node.useBlockStyle} {
-		written.root.walk(simplify)
+	written.Root.walk(Node.fixFlowStyle)
+	for _, simplify := range []func(Node){func(Node) {}, Node.quoteLines, Node.useBlockStyle} {
+		written.Root.walk(simplify)
 		text, err := written.format()
 		if err != nil {
 			return nil, err
@@ -34,7 +34,7 @@ func (d *document) encode() ([]byte, error) {
 }
 
 // format encodes the document, and restores the empty lines between its sections.
-func (d *document) format() ([]byte, error) {
+func (d *Document) format() ([]byte, error) {
 	var plain, spaced bytes.Buffer
 	e := yaml.NewEncoder(&plain)
 	e.SetIndent(2)
@@ -44,7 +44,7 @@ func (d *document) format() ([]byte, error) {
 	}
 	for line := range strings.Lines(plain.String()) {
 		key, _, _ := strings.Cut(line, ":")
-		if d.root.field(key).Node != nil && (key == "gossip" || bytes.Contains(d.text, []byte("\n\n"+key+":"))) {
+		if d.Root.Field(key).Node != nil && (key == "gossip" || bytes.Contains(d.text, []byte("\n\n"+key+":"))) {
 			spaced.WriteByte('\n')
 		}
 		spaced.WriteString(line)
@@ -52,7 +52,7 @@ func (d *document) format() ([]byte, error) {
 	return spaced.Bytes(), nil
 }
 
-func (d *document) hasValuesOf(text []byte) bool {
+func (d *Document) hasValuesOf(text []byte) bool {
 	var other yaml.Node
 	return yaml.Unmarshal(text, &other) == nil && sameValue(d.tree, &other)
 }
@@ -62,34 +62,34 @@ func sameValue(a, b *yaml.Node) bool {
 }
 
 // quoteLines puts a text of several lines in double quotes. In a block scalar, it can gain line breaks.
-func (n node) quoteLines() {
+func (n Node) quoteLines() {
 	if strings.Contains(n.Value, "\n") || n.Style == yaml.FoldedStyle || n.Style == yaml.LiteralStyle {
-		n.setText(n.Value)
+		n.SetText(n.Value)
 	}
 }
 
 // useBlockStyle ends the flow style, in which a comment can be written at an invalid place.
-func (n node) useBlockStyle() { n.Style &^= yaml.FlowStyle }
+func (n Node) useBlockStyle() { n.Style &^= yaml.FlowStyle }
 
 // quotePlaceholder turns an unquoted {host} or {address}, which was parsed as a mapping, into a text.
-func (n node) quotePlaceholder(lines []string) {
-	if n.Kind != yaml.MappingNode || len(n.Content) != 2 || n.item(1).Tag != "!!null" || n.Line > len(lines) {
+func (n Node) quotePlaceholder(lines []string) {
+	if n.Kind != yaml.MappingNode || len(n.Content) != 2 || n.Item(1).Tag != "!!null" || n.Line > len(lines) {
 		return
 	}
-	text := "{" + n.item(0).Value + "}"
+	text := "{" + n.Item(0).Value + "}"
 	if (text == "{host}" || text == "{address}") && strings.Contains(lines[n.Line-1], text) {
 		n.Kind = yaml.ScalarNode
 		n.Content = nil
-		n.setText(text)
+		n.SetText(text)
 	}
 }
 
 // fixFlowStyle spells out the nulls of a mapping in braces, which would become empty strings. It also moves
 // a key's line comment to a value in brackets or braces, which would start the next line without indentation.
-func (n node) fixFlowStyle() {
+func (n Node) fixFlowStyle() {
 	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
-		key := n.item(i)
-		switch value := n.item(i + 1); {
+		key := n.Item(i)
+		switch value := n.Item(i + 1); {
 		case value.Kind == yaml.ScalarNode:
 			if n.Style == yaml.FlowStyle && value.Tag == "!!null" {
 				value.Value = "null"
@@ -103,8 +103,8 @@ func (n node) fixFlowStyle() {
 }
 
 // comments returns the lines of all comments that the document's nodes have.
-func (d *document) comments() (lines []string) {
-	node{d.tree}.walk(func(n node) {
+func (d *Document) comments() (lines []string) {
+	Node{d.tree}.walk(func(n Node) {
 		for line := range strings.Lines(joinComments(n.HeadComment, n.LineComment, n.FootComment)) {
 			lines = append(lines, strings.TrimSpace(line))
 		}
@@ -113,19 +113,19 @@ func (d *document) comments() (lines []string) {
 }
 
 // rescueComments puts the comments that the parser has dropped, as it does in brackets, above their section.
-func (d *document) rescueComments(lines []string) {
+func (d *Document) rescueComments(lines []string) {
 	parsed := map[string]bool{}
 	for _, comment := range d.comments() {
 		parsed[comment] = true
 	}
-	dropped := map[node][]string{} // by section
+	dropped := map[Node][]string{} // by section
 	for i, comment := range commentsIn(lines) {
 		if comment == "" || parsed[comment] {
 			continue
 		}
-		section := d.root
-		for j := 0; j < len(d.root.Content) && d.root.item(j).Line <= i+1; j += 2 {
-			section = d.root.item(j)
+		section := d.Root
+		for j := 0; j < len(d.Root.Content) && d.Root.Item(j).Line <= i+1; j += 2 {
+			section = d.Root.Item(j)
 		}
 		dropped[section] = append(dropped[section], comment)
 	}
@@ -166,7 +166,7 @@ func commentsIn(lines []string) []string {
 		return nil
 	}
 	inValue := map[string]bool{}
-	node{tree}.walk(func(n node) {
+	Node{tree}.walk(func(n Node) {
 		for _, numbered := range numberedHash().FindAllString(n.Value, -1) {
 			inValue[numbered] = true
 		}
@@ -181,7 +181,7 @@ func commentsIn(lines []string) []string {
 }
 
 // withAllComments appends the comments for which the encoder has found no place.
-func (d *document) withAllComments(text []byte) []byte {
+func (d *Document) withAllComments(text []byte) []byte {
 	written := map[string]bool{} // spares most comments a search of the whole text
 	for line := range strings.Lines(string(text)) {
 		for column, c := range line {

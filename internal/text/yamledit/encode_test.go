@@ -1,4 +1,4 @@
-package setup
+package yamledit
 
 import (
 	"fmt"
@@ -44,11 +44,11 @@ func TestTheWorkOfAnEditGrowsLinearly(t *testing.T) {
 				text = fmt.Appendf(text, item, i)
 			}
 			return testing.AllocsPerRun(1, func() {
-				d, err := parseDocument(text)
+				d, err := Parse(text)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if got, err := d.encode(); strings.Count(string(got), "#") != items {
+				if got, err := d.Encode(); strings.Count(string(got), "#") != items {
 					t.Errorf("%s: %q, %v, want each # once", name, got, err)
 				}
 			})

@@ -1,4 +1,4 @@
-package setup
+package filechange
 
 import (
 	"errors"
@@ -18,8 +18,8 @@ func TestAFileThatIsTooLargeToReadIsNotReplaced(t *testing.T) {
 	if err := os.Truncate(large, int64(bounded.File)+1); err != nil {
 		t.Fatal(err)
 	}
-	var d disk
-	err := d.replace([]replacement{{small, []byte("new")}, {large, []byte("new")}})
+	var c Change
+	err := c.Replace([]Replacement{{Path: small, Content: []byte("new")}, {Path: large, Content: []byte("new")}})
 	if !errors.Is(err, bounded.ErrTooLarge) {
 		t.Errorf("got %v, want a refusal", err)
 	}

@@ -1,13 +1,14 @@
 //go:build unix
 
-package setup
+package filechange
 
 import (
 	"io/fs"
 	"syscall"
 )
 
-func ownerOf(info fs.FileInfo) *Owner {
+// OwnerOf returns the owner of a file.
+func OwnerOf(info fs.FileInfo) *Owner {
 	stat := info.Sys().(*syscall.Stat_t)
 	return &Owner{UID: int(stat.Uid), GID: int(stat.Gid)}
 }

@@ -1,4 +1,4 @@
-package setup
+package filechange
 
 import (
 	"cmp"
@@ -10,112 +10,106 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
-// stagedSuffix ends the name of a new file until it replaces the old one.
-const stagedSuffix = ".renewed"
+// StagedSuffix ends the name of a new file until it replaces the old one.
+const StagedSuffix = ".renewed"
 
-// replacement is the new content of an existing file.
-type replacement struct {
-	path    string
-	content []byte
+// Replacement is the new content of an existing file.
+type Replacement struct {
+	Path    string
+	Content []byte
 }
 
-// put creates a file in a directory. If the file exists, put returns its replacement instead.
-func (d *disk) put(dir string, f bundleFile) []replacement {
-	if path := filepath.Join(dir, f.Name); fileExists(path) {
-		return []replacement{{path, f.Content}}
-	}
-	d.install(dir, f)
-	return nil
-}
-
-// installAtomically creates a file that is never seen incomplete. The presence of a configuration file means that
+// CreateAtomically creates a file that is never seen incomplete. The presence of a configuration file means that
 // the host is set up.
-func (d *disk) installAtomically(path string, secret bool, content []byte) {
-	_ = os.Remove(path + stagedSuffix) // left by a crash
-	d.install(filepath.Dir(path), bundleFile{Name: filepath.Base(path) + stagedSuffix, Secret: secret, Content: content})
-	if d.err = cmp.Or(d.err, checkAbsent(path)); d.err != nil {
+func (c *Change) CreateAtomically(path string, secret bool, content []byte) {
+	_ = os.Remove(path + StagedSuffix) // left by a crash
+	c.Create(path+StagedSuffix, secret, content)
+	if c.err = cmp.Or(c.err, CheckAbsent(path)); c.err != nil {
 		return
 	}
-	if d.err = fileperm.Rename(path+stagedSuffix, path); d.err == nil {
-		d.created[len(d.created)-1] = path
+	if c.err = fileperm.Rename(path+StagedSuffix, path); c.err == nil {
+		c.created[len(c.created)-1] = path
 	}
 }
 
-// saveFile creates or replaces one file atomically. owner gets a new secret file.
-func saveFile(owner *Owner, path string, secret bool, content []byte) error {
-	d := disk{owner: owner}
+// Save creates or replaces one file atomically. owner gets a new secret file.
+func Save(owner *Owner, path string, secret bool, content []byte) error {
+	c := Change{Owner: owner}
 	var err error
-	if fileExists(path) {
-		err = d.replace([]replacement{{path, content}})
+	if filestate.Exists(path) {
+		err = c.Replace([]Replacement{{Path: path, Content: content}})
 	} else {
-		d.installAtomically(path, secret, content)
-		err = d.failure()
+		c.CreateAtomically(path, secret, content)
+		err = c.Failure()
 	}
 	if err != nil {
-		return errors.Join(err, d.undo())
+		return errors.Join(err, c.Undo())
 	}
 	return nil
 }
 
-// replace replaces files atomically, and keeps their owners and modes. All new files are written
-// before the first is renamed, so a full disk changes nothing. Nor does it overwrite an edit made since d.before.
+// Replace replaces files atomically, and keeps their owners and modes. All new files are written
+// before the first is renamed, so a full disk changes nothing. Nor does it overwrite an edit made since c.Before.
 //
-// If this process may not give a new file the old one's owner or group, replace fails. The exception is the
+// If this process may not give a new file the old one's owner or group, Replace fails. The exception is the
 // group of the process's own file, if the mode gives that group the same permissions as everyone else.
-func (d *disk) replace(files []replacement) error {
-	return d.replaceAfter(files, func() error { return nil })
+func (c *Change) Replace(files []Replacement) error {
+	return c.ReplaceAfter(files, func() error { return nil })
 }
 
-// replaceAfter is like replace, but first calls a step that cannot be undone. It does so only when the new files are
+// ReplaceAfter is like [Change.Replace], but first calls a step that cannot be undone. It does so only when the new files are
 // written, and replaces none if the step fails.
-func (d *disk) replaceAfter(files []replacement, step func() error) error {
+func (c *Change) ReplaceAfter(files []Replacement, step func() error) error {
 	var targets []string
 	for _, f := range files {
-		target, err := filepath.EvalSymlinks(f.path)
+		target, err := filepath.EvalSymlinks(f.Path)
 		if err != nil {
 			return err
 		}
-		if err := checkSafePath(f.path, target); err != nil {
-			return fmt.Errorf("cannot replace %s, because another user could redirect the write: %w", f.path, err)
+		if err := checkSafePath(f.Path, target); err != nil {
+			return fmt.Errorf("cannot replace %s, because another user could redirect the write: %w", f.Path, err)
 		}
-		if err := bounded.File.Check(f.path); err != nil { // the caller cannot have read what would be lost
+		if err := bounded.File.Check(f.Path); err != nil { // the caller cannot have read what would be lost
 			return err
 		}
 		info, err := os.Stat(target)
 		if err != nil {
 			return err
 		}
-		_ = os.Remove(target + stagedSuffix) // left by a crash; if it stays, creating it fails
-		d.owner = ownerOf(info)
+		_ = os.Remove(target + StagedSuffix) // left by a crash; if it stays, creating it fails
+		c.Owner = OwnerOf(info)
 		mode := info.Mode().Perm()
-		if slices.Contains(d.private, f.path) {
+		if slices.Contains(c.Private, f.Path) {
 			mode = 0o600
 		}
-		d.file(target+stagedSuffix, f.content, mode, true)
-		if d.err != nil {
-			return fmt.Errorf("cannot replace %s: %w", f.path, d.failure())
+		c.File(target+StagedSuffix, f.Content, mode, true)
+		if c.err != nil {
+			return fmt.Errorf("cannot replace %s: %w", f.Path, c.Failure())
 		}
 		targets = append(targets, target)
 	}
 	if err := step(); err != nil {
 		return err
 	}
-	if err := d.before.check(files); err != nil {
+	if err := c.Before.check(files); err != nil {
 		return err
 	}
-	d.noteAuthor(files)
+	if c.BeforeRename != nil {
+		c.BeforeRename(files)
+	}
 	for i, target := range targets {
-		if err := fileperm.Rename(target+stagedSuffix, target); err != nil {
+		if err := fileperm.Rename(target+StagedSuffix, target); err != nil {
 			if i == 0 {
 				return fmt.Errorf("%w: if the file is a mount point, mount its directory instead", err)
 			}
-			d.created = nil // do not undo: a renamed certificate may depend on a new CA
-			return fmt.Errorf("%w: finish the change by renaming the remaining files that end in %s", err, stagedSuffix)
+			c.created = nil // do not undo: a renamed certificate may depend on a new CA
+			return fmt.Errorf("%w: finish the change by renaming the remaining files that end in %s", err, StagedSuffix)
 		}
 	}
-	d.created = nil
+	c.created = nil
 	for _, target := range targets {
 		_ = fileperm.SyncDirectory(filepath.Dir(target)) // an error would make callers undo what the new files need
 	}

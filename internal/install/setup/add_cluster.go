@@ -10,7 +10,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -93,7 +95,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	d := e.disk
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
+			err = errors.Join(err, d.Undo(), c.undo(context.WithoutCancel(ctx)))
 		}
 	}()
 	if err := c.checkNotServed(ctx, old); err != nil {
@@ -106,9 +108,9 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err != nil {
 		return r, err
 	}
-	d.secret(r.Kubeconfig, kubeconfig)
-	if d.err != nil { // before the cluster is changed
-		return r, d.failure()
+	d.Secret(r.Kubeconfig, kubeconfig)
+	if d.Err() != nil { // before the cluster is changed
+		return r, d.Failure()
 	}
 	manifests, err := r.manifests(ctx, c, r.Configuration)
 	if err != nil {
@@ -118,9 +120,9 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err != nil {
 		return r, err
 	}
-	d.secret(r.Token, []byte(token))
-	if d.err != nil {
-		return r, d.failure()
+	d.Secret(r.Token, []byte(token))
+	if d.Err() != nil {
+		return r, d.Failure()
 	}
 	if err := o.Print(manifests); err != nil {
 		return r, err
@@ -128,7 +130,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	used.addListeners(r.Configuration)
 	contexts, warnings := e.siblings.localContexts(old, r.Configuration, o.ForClients)
 	r.Warnings = append(r.Warnings, warnings...)
-	return r, d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}}))
+	return r, d.Replace(slices.Concat(putFile(d, dir, used.file()), contexts, []filechange.Replacement{{Path: r.Config, Content: text}}))
 }
 
 func (o *ClusterOptions) connect() (*cluster, error) {
@@ -162,7 +164,7 @@ func (o *ClusterOptions) check(old *config.Configuration, p Paths) error {
 			o.GrantsLike, message.List(clusters))
 	}
 	for _, path := range []string{p.Kubeconfig, p.Token} {
-		if fileExists(path) {
+		if filestate.Exists(path) {
 			return fmt.Errorf("%s exists, and no file is replaced: move it away, or choose another name for the cluster", path)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
@@ -69,7 +71,7 @@ type addition struct {
 	options UserOptions
 	cluster *config.Cluster
 	client  int // the index of the user's client; -1 if it is new
-	files   []replacement
+	files   []filechange.Replacement
 	start   string // from Issue
 }
 
@@ -87,11 +89,11 @@ func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
 	if err := a.chooseClient(); err != nil {
 		return nil, err
 	}
-	if path := filepath.Join(e.dir, clientKubeconfig); a.Unix && fileExists(path) {
+	if path := filepath.Join(e.dir, clientKubeconfig); a.Unix && filestate.Exists(path) {
 		a.ClientKubeconfig = path
 	}
 	if err := a.run(ctx); err != nil {
-		return nil, errors.Join(err, a.disk.undo())
+		return nil, errors.Join(err, a.disk.Undo())
 	}
 	if a.client < 0 { // an earlier user may have had the name
 		a.Warnings = append(a.Warnings, e.recordStart(a.Client, a.start)...)
@@ -149,14 +151,14 @@ func (a *addition) run(ctx context.Context) error {
 		}
 	}
 	for _, f := range a.files {
-		if err := a.siblings.checkOverwrite(f.path); err != nil {
+		if err := a.siblings.checkOverwrite(f.Path); err != nil {
 			return err
 		}
 	}
 	if !a.options.Replace || a.options.Policy != "" {
 		a.files = append(a.files, file)
 	}
-	return a.disk.replaceAfter(a.files, a.handOut)
+	return a.disk.ReplaceAfter(a.files, a.handOut)
 }
 
 // handOut comes after all checks, because the roles may be piped to kubectl apply.

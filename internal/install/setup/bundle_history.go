@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 )
 
@@ -87,7 +88,7 @@ func (b *bundle) addHistory(f hostFiles, running *admin.ConfigStatus) (warnings 
 
 // saveRecord replaces the saved record in a directory, if the next one differs. The file is private, because its IDs
 // and hashes are derived from secrets.
-func saveRecord(dir string, owner *Owner, saved, next history.Record) (warnings []string) {
+func saveRecord(dir string, owner *filechange.Owner, saved, next history.Record) (warnings []string) {
 	path := filepath.Join(dir, history.File)
 	var err error
 	switch text := next.Encode(); {
@@ -96,7 +97,7 @@ func saveRecord(dir string, owner *Owner, saved, next history.Record) (warnings 
 			err = nil
 		}
 	case !bytes.Equal(text, saved.Encode()):
-		err = saveFile(owner, path, true, text)
+		err = filechange.Save(owner, path, true, text)
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("the update is not recorded in %s, so an older copy of a host could undo it: %v", path, err)}

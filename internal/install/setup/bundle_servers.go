@@ -10,6 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // addServers adds the API servers that this host has discovered, so that a new host serves while the kubeconfig's
@@ -32,24 +34,24 @@ func (b *bundle) addServers(configPath string, cfg *config.Configuration) {
 
 // installState creates the files of a new host's state directory. It keeps those of an earlier installation,
 // except for its kept contexts.
-func (d *disk) installState(b *bundle, cfg *config.Configuration) {
+func installState(d *filechange.Change, b *bundle, cfg *config.Configuration) {
 	dir := directoryOf(cfg.StateFile)
-	if dir == "" || !fileExists(dir) {
+	if dir == "" || !filestate.Exists(dir) {
 		return
 	}
-	if !fileExists(cfg.StateFile) { // once the host has the CA key, a missing state file means that state was lost
-		d.file(cfg.StateFile, []byte(decision.EmptyState), 0o644, true)
+	if !filestate.Exists(cfg.StateFile) { // once the host has the CA key, a missing state file means that state was lost
+		d.File(cfg.StateFile, []byte(decision.EmptyState), 0o644, true)
 	}
 	if earlier := cfg.KeptContexts.File(); earlier != "" {
 		_ = os.Remove(earlier) // an earlier installation's contexts would take precedence over the bundle's
 	}
 	for _, files := range b.Servers {
 		names := slices.Sorted(maps.Keys(files))
-		if slices.ContainsFunc(names, func(name string) bool { return fileExists(filepath.Join(dir, name)) }) {
+		if slices.ContainsFunc(names, func(name string) bool { return filestate.Exists(filepath.Join(dir, name)) }) {
 			continue // one cluster's servers must not meet another's UID
 		}
 		for _, name := range names {
-			d.secret(filepath.Join(dir, name), files[name])
+			d.Secret(filepath.Join(dir, name), files[name])
 		}
 	}
 }

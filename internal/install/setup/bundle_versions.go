@@ -64,10 +64,10 @@ func (n versionNotes) noteHosts(own *config.Host) {
 
 // hashOfFile returns the [history.Version.Hash] of a file.
 func hashOfFile(path string) string {
-	if !fileExists(path) {
+	if !filestate.Exists(path) {
 		return history.Absent
 	}
-	return checksum(contentOf(path))
+	return checksum(filestate.Content(path))
 }
 
 // noteVersions notes the versions of the bundle's files and hosts.
@@ -87,7 +87,7 @@ func (b *bundle) noteVersions(n versionNotes, cfg *config.Configuration) {
 		}
 	}
 	for name, l := range n.Files {
-		if !fileExists(filepath.Join(b.ConfigDirectory, name)) && !slices.Contains(b.Damaged, name) {
+		if !filestate.Exists(filepath.Join(b.ConfigDirectory, name)) && !slices.Contains(b.Damaged, name) {
 			n.Files[name] = l.With(history.Absent)
 		}
 	}
@@ -128,5 +128,5 @@ func (e *configEdit) noteReplaced() {
 	}
 	n := newVersionNotes(saved, e.dir, name, loadedVersions(e.siblings.running, e.path))
 	n.note(n.Files, name, old)
-	_ = saveRecord(e.dir, e.disk.owner, saved, n.record(saved.Position)) // at worst, another host keeps its file, and says so
+	_ = saveRecord(e.dir, e.disk.Owner, saved, n.record(saved.Position)) // at worst, another host keeps its file, and says so
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -116,7 +117,7 @@ clusters: [{name: c, cluster: {server: "https://api.invalid", certificate-author
 			for _, f := range must(readBundle(bytes.NewReader(bundle))).Files {
 				write(t, filepath.Join(second, f.Name), string(f.Content))
 			}
-			if got := string(contentOf(filepath.Join(second, "ca.pem"))); got != c.want {
+			if got := string(filestate.Content(filepath.Join(second, "ca.pem"))); got != c.want {
 				t.Errorf("the bundle has %q, want %q", got, c.want)
 			}
 		})

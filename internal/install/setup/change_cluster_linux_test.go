@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -52,7 +53,7 @@ func TestARemovedClusterLeavesOnlyTheRecordOfItsPorts(t *testing.T) {
 	edit(t, f.Config, "\npolicies:", "- {name: own, tokenFile: "+own+"}\n"+
 		"- {name: minted, serviceAccountToken: {credential: own, cluster: staging, namespace: n, serviceAccount: a}}\n\npolicies:")
 	r := must(RemoveCluster(t.Context(), f.ClusterOptions))
-	if diff := cmp.Diff(f.first.Configuration.SectionHashes(), must(config.Check(f.Config)).SectionHashes()); diff != "" || *r.Account != (Account{"kube-system", "kuberelay"}) || !fileExists(own) {
+	if diff := cmp.Diff(f.first.Configuration.SectionHashes(), must(config.Check(f.Config)).SectionHashes()); diff != "" || *r.Account != (Account{"kube-system", "kuberelay"}) || !filestate.Exists(own) {
 		t.Errorf("%+v; the configuration is not as before the cluster was added:\n%s", r, diff)
 	}
 	wantText(t, r.Warnings, own+" is no longer used")
@@ -229,7 +230,7 @@ func TestABundleSaysWhichAddressAndNamesItLeaves(t *testing.T) {
 
 func TestInitPointsFromHalfABackupToTheWholeOne(t *testing.T) {
 	h, first := firstHost(t)
-	if !fileExists(first.State) {
+	if !filestate.Exists(first.State) {
 		t.Error("there is no state file to back up")
 	}
 	os.Remove(first.Config)

@@ -89,7 +89,7 @@ func (s *siblings) deleteUnused(old, next *config.Configuration, mayDelete func(
 	deletion, warnings := s.deleteFiles(old, unused, mayDelete)
 	accountedFor := filestate.NewSet(slices.Concat(named, unused, next.SecretFiles()))
 	for _, path := range old.SecretFiles() {
-		if !fileExists(path) || accountedFor.Contains(path) {
+		if !filestate.Exists(path) || accountedFor.Contains(path) {
 			continue
 		}
 		if s.find(func(other sibling) bool { return other.uses(path) }) == nil {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/yamledit"
@@ -19,8 +20,8 @@ type configEdit struct {
 	oldText   []byte
 	old       *config.Configuration
 	siblings  *siblings
-	disk      *disk  // writes the command's files
-	release   func() // releases the lock
+	disk      *filechange.Change // writes the command's files
+	release   func()             // releases the lock
 }
 
 func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
@@ -39,10 +40,9 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 		return nil, err
 	}
 	e.siblings = findSiblings(ctx, path, e.old)
-	e.disk = &disk{owner: secretsOwner(path, e.old), before: newSnapshot(path, e.oldText, replaceableFiles(e.dir, e.old)...)}
+	e.disk = &filechange.Change{Owner: secretsOwner(path, e.old), Before: filechange.NewSnapshot(path, e.oldText, replaceableFiles(e.dir, e.old)...)}
 	if !e.siblings.mayBeCopy() { // no daemon loads a copy
-		e.disk.config = path
-		e.disk.author = operator.Current()
+		e.disk.BeforeRename = noteAuthor(path, operator.Current())
 	}
 	return e, nil
 }
@@ -54,16 +54,16 @@ func (e *configEdit) unlock() {
 }
 
 // result returns the edited file as text and parsed.
-func (e *configEdit) result() (replacement, *config.Configuration, error) {
+func (e *configEdit) result() (filechange.Replacement, *config.Configuration, error) {
 	text, err := e.Encode()
 	if err != nil {
-		return replacement{}, nil, err
+		return filechange.Replacement{}, nil, err
 	}
 	cfg, err := config.Parse(text, e.path)
 	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		err = e.invalid(fmt.Errorf("%s: %w", problems[0].Path, problems[0].Err))
 	}
-	return replacement{e.path, text}, cfg, err
+	return filechange.Replacement{Path: e.path, Content: text}, cfg, err
 }
 
 func (e *configEdit) invalid(problem error) error {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
@@ -64,7 +65,7 @@ func TestAReplacedConfigurationHasItsAuthorAtOnce(t *testing.T) {
 	e := must(editConfig(t.Context(), file))
 	defer e.unlock()
 	text := []byte(string(e.oldText) + "# edited\n")
-	if err := e.disk.replace([]replacement{{file, text}}); err != nil {
+	if err := e.disk.Replace([]filechange.Replacement{{Path: file, Content: text}}); err != nil {
 		t.Fatal(err)
 	}
 	if edits := operator.Edits(file, checksum(e.oldText), checksum(text)); len(edits) != 1 || edits[0].UID == nil {
@@ -134,7 +135,7 @@ func TestFilesAreReplacedAtomicallyWithTheirOwnerModeAndSymlink(t *testing.T) {
 		os.Chown(target, -1, 12345) // only root can
 		old := must(os.Open(target))
 		defer old.Close()
-		write(t, target+stagedSuffix, "left by a killed command")
+		write(t, target+filechange.StagedSuffix, "left by a killed command")
 		write(t, beside(file, ".lock"), "")
 		command()
 		if string(must(io.ReadAll(old))) != text {
@@ -143,8 +144,8 @@ func TestFilesAreReplacedAtomicallyWithTheirOwnerModeAndSymlink(t *testing.T) {
 		if link, _ := os.Readlink(path); link != target || string(must(os.ReadFile(target))) == text {
 			t.Errorf("the symlink %s was not followed", path)
 		}
-		if info := must(os.Stat(path)); info.Mode() != 0o640 || *ownerOf(info) != *ownerOf(must(old.Stat())) {
-			t.Errorf("%s has the mode %v and the owner %v", path, info.Mode(), ownerOf(info))
+		if info := must(os.Stat(path)); info.Mode() != 0o640 || *filechange.OwnerOf(info) != *filechange.OwnerOf(must(old.Stat())) {
+			t.Errorf("%s has the mode %v and the owner %v", path, info.Mode(), filechange.OwnerOf(info))
 		}
 	}
 	check(file, func() { must(Grow(t.Context(), o)) })
@@ -162,21 +163,6 @@ func TestCommandsExcludeEachOtherThroughASymlink(t *testing.T) {
 	defer must(editConfig(failFast, file)).unlock()
 	if _, err := editConfig(failFast, link); !errors.Is(err, errBusy) {
 		t.Errorf("a second command gets %v", err)
-	}
-}
-
-func TestAFailedFirstRenameIsUndone(t *testing.T) {
-	dir, d := t.TempDir(), new(disk)
-	irreplaceable := filepath.Join(dir, "config.yaml")
-	if err := os.Mkdir(irreplaceable, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	d.public(filepath.Join(dir, "host.yaml"), nil)
-	if _, ok := errors.AsType[*os.LinkError](d.replace([]replacement{{irreplaceable, nil}})); !ok {
-		t.Fatal("the rename did not fail")
-	}
-	if err, left := d.undo(), must(os.ReadDir(dir)); err != nil || len(left) != 1 {
-		t.Errorf("left: %v, %v", left, err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
@@ -20,7 +21,7 @@ import (
 // even if its context is deleted, so that the user's next command cannot go to the wrong cluster.
 func (s *siblings) localContexts(
 	old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
-) (files []replacement, warnings []string) {
+) (files []filechange.Replacement, warnings []string) {
 	path := filepath.Join(filepath.Dir(s.file), clientKubeconfig)
 	k, err := kubeconfigfile.Load(path)
 	if err != nil {
@@ -47,7 +48,7 @@ func (s *siblings) localContexts(
 	if err != nil || maps.Equal(k.Contexts, before) {
 		return nil, warnings
 	}
-	return []replacement{{path, text}}, warnings
+	return []filechange.Replacement{{Path: path, Content: text}}, warnings
 }
 
 // needEntry reports whether a cluster entry of k leads to a cluster of that name in another instance, or in

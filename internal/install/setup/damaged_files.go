@@ -25,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -41,7 +42,7 @@ func findDamage(configPath string, cfg *config.Configuration) damage {
 	}
 	for _, path := range slices.Concat(caFiles(cfg), clusterCAFiles(cfg)) {
 		d.add(checkNotEmpty(path), path)
-		if text := contentOf(path); text != nil && len(pemcert.Parse(textfile.Clean(text))) == 0 {
+		if text := filestate.Content(path); text != nil && len(pemcert.Parse(textfile.Clean(text))) == 0 {
 			d.add(errors.New("it has no certificate"), path)
 		}
 	}
@@ -88,8 +89,8 @@ func (d damage) checkRevocations(t *config.ListenerTLS) {
 	if t == nil || t.ClientCRLFile == "" || d[t.ClientCAFile] != nil {
 		return
 	}
-	if text := contentOf(t.ClientCRLFile); text != nil {
-		_, err := crl.Parse(text, pemcert.Parse(textfile.Clean(contentOf(t.ClientCAFile))))
+	if text := filestate.Content(t.ClientCRLFile); text != nil {
+		_, err := crl.Parse(text, pemcert.Parse(textfile.Clean(filestate.Content(t.ClientCAFile))))
 		d.add(err, t.ClientCRLFile)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -41,7 +42,7 @@ func (s *siblings) deleteFiles(old *config.Configuration, paths []string, mayDel
 			continue
 		}
 		target := linkTarget(path)
-		_ = os.Remove(path + stagedSuffix) // only a killed command leaves this copy
+		_ = os.Remove(path + filechange.StagedSuffix) // only a killed command leaves this copy
 		switch err := os.Remove(path); {
 		case errors.Is(err, fs.ErrNotExist):
 			// An earlier command has deleted it.

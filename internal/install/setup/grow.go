@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
@@ -35,7 +36,7 @@ type conversion struct {
 	paths     Paths
 	old       *config.Configuration
 	file      *yamledit.Document
-	disk      *disk
+	disk      *filechange.Change
 	authority *authority.Authority
 }
 
@@ -52,7 +53,7 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	defer e.unlock()
 	g.disk = e.disk
 	if os.Geteuid() != 0 { // only root can give a file away
-		g.disk.owner = nil
+		g.disk.Owner = nil
 	}
 	g.old = e.old
 	g.file = e.Document
@@ -66,18 +67,18 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	g.Warnings = loopbackWarnings(g.Host)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, g.disk.undo())
+			err = errors.Join(err, g.disk.Undo())
 		}
 	}()
 	if g.authority, err = authority.Load(o.Layout.Config); errors.Is(err, authority.ErrNoKey) {
-		g.authority, err = g.disk.newCA(o.Layout.Config)
+		g.authority, err = createCA(g.disk, o.Layout.Config)
 	}
 	if err != nil {
 		return r, err
 	}
-	g.disk.public(g.paths.HostFile, encodeHost(g.Host))
+	g.disk.Public(g.paths.HostFile, encodeHost(g.Host))
 	g.file.Root.Set("hostFile", strconv.Quote(g.paths.HostFile))
-	if err := errors.Join(g.editListeners(), g.editGossip(), g.disk.err); err != nil {
+	if err := errors.Join(g.editListeners(), g.editGossip(), g.disk.Err()); err != nil {
 		return r, err
 	}
 	edited, err := g.file.Encode()
@@ -88,11 +89,11 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 		return r, fmt.Errorf("cannot adapt the configuration, and has changed nothing: %w", err)
 	}
 	backup := bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: e.oldText}
-	g.disk.install(o.Layout.Config, backup)
-	if g.disk.err != nil {
-		return r, g.disk.err
+	installFile(g.disk, o.Layout.Config, backup)
+	if g.disk.Err() != nil {
+		return r, g.disk.Err()
 	}
-	if err := g.disk.replace([]replacement{{e.path, edited}}); err != nil {
+	if err := g.disk.Replace([]filechange.Replacement{{Path: e.path, Content: edited}}); err != nil {
 		return r, err
 	}
 	return g.Grown, nil
@@ -195,7 +196,7 @@ func (g *conversion) addListener(list yamledit.Node, taken []string) {
 	}
 	dir := filepath.Dir(g.Config)
 	c := certificate{certFile: filepath.Join(dir, "remote.crt"), keyFile: filepath.Join(dir, "remote.key")}
-	g.disk.certificate(c, g.authority, g.Host)
+	createCertificate(g.disk, c, g.authority, g.Host)
 	list.Add(fmt.Sprintf(`name: remote
 mode: shared
 cluster: %q
@@ -232,9 +233,9 @@ func (g *conversion) editGossip() error {
 		g.Changes = append(g.Changes, "a relay at TCP port 7947")
 	default:
 		g.file.Root.Put("gossip", fresh.Root.Field("gossip"))
-		g.disk.secret(g.paths.GossipKey, []byte(gossip.NewKey()+"\n"))
+		g.disk.Secret(g.paths.GossipKey, []byte(gossip.NewKey()+"\n"))
 		g.Changes = append(g.Changes, "gossip at TCP and UDP port 7946, and a relay at TCP port 7947")
 	}
-	g.disk.certificate(g.paths.relay(), g.authority, g.Host)
+	createCertificate(g.disk, g.paths.relay(), g.authority, g.Host)
 	return nil
 }

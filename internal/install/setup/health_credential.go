@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -53,10 +54,10 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 	if err != nil {
 		return err
 	}
-	d := &disk{owner: o.Layout.Owner}
+	d := &filechange.Change{Owner: o.Layout.Owner}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, d.undo())
+			err = errors.Join(err, d.Undo())
 		}
 	}()
 	text, cfg, err := o.writeHost(d, kubeconfig, r)
@@ -64,9 +65,9 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 		return err
 	}
 	r.Configuration = cfg
-	d.installAtomically(r.Config, false, text)
-	if d.err != nil {
-		return d.err
+	d.CreateAtomically(r.Config, false, text)
+	if d.Err() != nil {
+		return d.Err()
 	}
 	if err := o.Layout.checkLoads(r.Config); err != nil {
 		return err
@@ -145,7 +146,7 @@ func (r *renewal) replaceHealthCredential(
 	if err != nil {
 		return err
 	}
-	r.files = append(r.files, replacement{c.Kubeconfig.Path, updatedKubeconfig(c.Kubeconfig.Path, text)})
+	r.files = append(r.files, filechange.Replacement{Path: c.Kubeconfig.Path, Content: updatedKubeconfig(c.Kubeconfig.Path, text)})
 	r.Changes = append(r.Changes, fmt.Sprintf("%s has %s", c.Kubeconfig.Path, next))
 	r.warnOfOtherCredentials(c.Name)
 	return r.commit()

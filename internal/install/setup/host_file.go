@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
@@ -71,9 +72,9 @@ func editPeers(path string, unwanted func(config.HostPeer) bool, added ...config
 
 // replaceText replaces a file atomically, if it still has the old text.
 func replaceText(path string, old, next []byte) error {
-	d := disk{before: newSnapshot(path, old)}
-	err := d.replace([]replacement{{path, next}})
-	return errors.Join(err, d.undo())
+	d := filechange.Change{Before: filechange.NewSnapshot(path, old)}
+	err := d.Replace([]filechange.Replacement{{Path: path, Content: next}})
+	return errors.Join(err, d.Undo())
 }
 
 // RemovePeer removes a host from the peers in h, the host file of the configuration at configPath.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
@@ -161,9 +162,9 @@ func TestJoinUsesTheDirectoriesOfTheFirstHost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	owner := &Owner{os.Getuid(), os.Getgid()}
+	owner := &filechange.Owner{os.Getuid(), os.Getgid()}
 	if os.Getuid() == 0 {
-		owner = &Owner{1234, 1234}
+		owner = &filechange.Owner{1234, 1234}
 	}
 	r := must(Join(t.Context(), JoinOptions{Bundle: bytes.NewReader(bundle), Packaged: Layout{Config: h.Layout.Config, Owner: owner}, ForClients: h.ForClients}))
 	if r.Config != first.Config || len(r.Host.Directories) > 0 {

@@ -11,7 +11,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // JoinOptions say where to install a bundle.
@@ -62,29 +64,29 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	for _, f := range b.Files {
 		paths = append(paths, in(f.Name))
 	}
-	if err := checkAbsent(paths...); err != nil {
+	if err := filechange.CheckAbsent(paths...); err != nil {
 		return r, err
 	}
 	if err := b.checkMachine(ctx, r.Host); err != nil {
 		return r, err
 	}
 
-	d := &disk{owner: layout.Owner}
+	d := &filechange.Change{Owner: layout.Owner}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, d.undo())
+			err = errors.Join(err, d.Undo())
 		}
 	}()
-	d.directories(layout)
-	d.public(in(b.HostFile), encodeHost(r.Host))
-	var files []replacement
+	createDirectories(d, layout)
+	d.Public(in(b.HostFile), encodeHost(r.Host))
+	var files []filechange.Replacement
 	for _, f := range b.Files {
 		f.Content = r.Host.Expand(f.Content) // a kubeconfig names other files
-		d.install(layout.Config, f)
-		files = append(files, replacement{in(f.Name), f.Content})
+		installFile(d, layout.Config, f)
+		files = append(files, filechange.Replacement{Path: in(f.Name), Content: f.Content})
 	}
-	if d.err != nil {
-		return r, d.err
+	if d.Err() != nil {
+		return r, d.Err()
 	}
 	cfg, err := config.Parse(b.Config.Content, r.Config)
 	if err != nil {
@@ -95,24 +97,24 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	}
 	r.Warnings = append(r.Warnings, cfg.AbsentUsers()...)
 	for _, c := range hostCertificates(cfg) {
-		if leaf := leafOf(contentOf(c.certFile)); leaf.Raw != nil && !isValid(leaf) {
+		if leaf := leafOf(filestate.Content(c.certFile)); leaf.Raw != nil && !isValid(leaf) {
 			r.Warnings = append(r.Warnings, c.certFile+" "+describeInvalid(leaf)+", and then update this host")
 		}
 	}
 	for _, name := range b.Damaged {
-		if !fileExists(in(name)) {
+		if !filestate.Exists(in(name)) {
 			r.Warnings = append(r.Warnings, in(name)+" is missing, because the sender's copy is damaged: restore that, and update this host")
 		}
 	}
 	// Only a configuration that kuberelay init has written has the listener for this kubeconfig.
-	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && !fileExists(in(clientKubeconfig)) {
-		d.public(in(clientKubeconfig), forClients)
+	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && !filestate.Exists(in(clientKubeconfig)) {
+		d.Public(in(clientKubeconfig), forClients)
 	}
-	d.installState(b, cfg)
+	installState(d, b, cfg)
 	// This comes last, because the package's unit starts only with this file.
-	d.installAtomically(r.Config, b.Config.Secret, b.Config.Content)
-	if d.err != nil {
-		return r, d.err
+	d.CreateAtomically(r.Config, b.Config.Secret, b.Config.Content)
+	if d.Err() != nil {
+		return r, d.Err()
 	}
 	if !slices.ContainsFunc(b.Needs, isFromSystemd) { // such a file exists only once the service runs
 		if err := layout.checkLoads(r.Config); err != nil {
@@ -150,15 +152,4 @@ func (b *bundle) checkNeededFiles(h *config.Host) error {
 		}
 	}
 	return errors.Join(missing...)
-}
-
-// install writes a bundle's file into a directory.
-func (d *disk) install(dir string, f bundleFile) {
-	path := filepath.Join(dir, f.Name)
-	d.directory(filepath.Dir(path), 0o755, false)
-	if f.Secret {
-		d.secret(path, f.Content)
-	} else {
-		d.public(path, f.Content)
-	}
 }

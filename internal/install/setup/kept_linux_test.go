@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -63,7 +64,7 @@ func TestARemovedUsersFileIsDeletedOnlyIfTheSenderHasHadIt(t *testing.T) {
 		}
 		in.removeUser(bastion1, "dave")
 		err := in.update(bastion1, false)
-		if fileExists(in.path(bastion2, davesFile)) != edited || mentions(err, davesFile) != edited || in.hasUser(bastion2, "dave") {
+		if filestate.Exists(in.path(bastion2, davesFile)) != edited || mentions(err, davesFile) != edited || in.hasUser(bastion2, "dave") {
 			t.Errorf("edited %t: %v", edited, err)
 		}
 	}
@@ -73,11 +74,11 @@ func TestARemovalOnTheReceiverBringsNoSecretBack(t *testing.T) {
 	in := newInstallation(t)
 	in.removeUser(bastion2, "dave")
 	must(in.renew2(in.bundleFor2()))
-	if err := in.update(bastion1, false); err == nil || in.hasUser(bastion2, "dave") || fileExists(in.path(bastion2, davesFile)) {
+	if err := in.update(bastion1, false); err == nil || in.hasUser(bastion2, "dave") || filestate.Exists(in.path(bastion2, davesFile)) {
 		t.Errorf("dave or his credential is back: %v", err)
 	}
 	in.copyKey(bastion1, bastion2)
-	if err := in.update(bastion2, false); err != nil || fileExists(in.path(bastion1, davesFile)) {
+	if err := in.update(bastion2, false); err != nil || filestate.Exists(in.path(bastion1, davesFile)) {
 		t.Errorf("the removal does not spread: %v", err)
 	}
 }

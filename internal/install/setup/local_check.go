@@ -95,7 +95,7 @@ type localKubeconfig struct {
 // nothing about the listeners in use.
 func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configuration) (*localKubeconfig, error) {
 	path := filepath.Join(filepath.Dir(file), clientKubeconfig)
-	if !fileExists(path) || findSiblings(ctx, file, cfg).mayBeCopy() {
+	if !filestate.Exists(path) || findSiblings(ctx, file, cfg).mayBeCopy() {
 		return nil, nil
 	}
 	loaded, err := kubeconfigfile.Load(path)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -61,7 +62,7 @@ func TestLocalUsersGetAContextThatReachesOnlyTheirCluster(t *testing.T) {
 		"the cluster was renamed": {
 			func(u *localUsers) {
 				u.edit(u.address, "127.0.0.1:9443")
-				u.write(u.Config, []byte(strings.ReplaceAll(string(contentOf(u.Config)), `"prod"`, `"lab"`)))
+				u.write(u.Config, []byte(strings.ReplaceAll(string(filestate.Content(u.Config)), `"prod"`, `"lab"`)))
 			}, `no cluster "prod"`, "config use-context lab", ownPort,
 		},
 		"the cluster has no listener of its own": {

@@ -13,7 +13,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -24,7 +26,7 @@ import (
 // It changes only the fields that have a problem (see [problemKind]), so the operator's other edits stay, and so
 // do entries that lead to other machines or programs.
 func (r *renewal) repairLocalKubeconfig(ctx context.Context) {
-	d := &disk{before: newSnapshot(r.Config, contentOf(r.Config), replaceableFiles(r.dir, r.cfg)...)}
+	d := &filechange.Change{Before: filechange.NewSnapshot(r.Config, filestate.Content(r.Config), replaceableFiles(r.dir, r.cfg)...)}
 	k, err := openLocalKubeconfig(ctx, r.Config, r.cfg)
 	if err != nil {
 		r.warn("%v: %s", err, fixUnreadable)
@@ -44,7 +46,7 @@ func (r *renewal) repairLocalKubeconfig(ctx context.Context) {
 		return
 	}
 	if err := r.writeLocalKubeconfig(d, k, deleted); err != nil {
-		r.warn("cannot repair %s: %v", k.path, errors.Join(err, d.undo()))
+		r.warn("cannot repair %s: %v", k.path, errors.Join(err, d.Undo()))
 		return
 	}
 	r.Changes = append(r.Changes, changes...)
@@ -52,20 +54,20 @@ func (r *renewal) repairLocalKubeconfig(ctx context.Context) {
 }
 
 // writeLocalKubeconfig replaces the file. If entries were deleted, it records their ports, which must not be reused.
-func (r *renewal) writeLocalKubeconfig(d *disk, k *localKubeconfig, deleted bool) error {
+func (r *renewal) writeLocalKubeconfig(d *filechange.Change, k *localKubeconfig, deleted bool) error {
 	text, err := clientcmd.Write(*k.Config)
 	if err != nil {
 		return err
 	}
-	var files []replacement
+	var files []filechange.Replacement
 	if deleted {
 		used, err := readUsedPorts(r.dir, r.cfg)
 		if err != nil {
 			return err
 		}
-		files = d.put(r.dir, used.file())
+		files = putFile(d, r.dir, used.file())
 	}
-	return d.replace(append(files, replacement{k.path, text}))
+	return d.Replace(append(files, filechange.Replacement{Path: k.path, Content: text}))
 }
 
 // repairEntry fixes the problems of a cluster entry one after the other, and returns a line for each change.

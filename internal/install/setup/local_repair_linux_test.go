@@ -19,6 +19,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
@@ -68,7 +69,7 @@ func (u *localUsers) write(path string, content ...[]byte) {
 }
 
 func (u *localUsers) edit(old, replacement string) {
-	text := string(contentOf(u.Config))
+	text := string(filestate.Content(u.Config))
 	if !strings.Contains(text, old) {
 		u.Fatalf("no %q in\n%s", old, text)
 	}
@@ -198,7 +199,7 @@ func TestRenewRepairsOnlyWhatNoLongerWorksForLocalUsers(t *testing.T) {
 		},
 		"a draft has another port": {
 			func(u *localUsers) {
-				text := contentOf(u.Config)
+				text := filestate.Content(u.Config)
 				u.Config = beside(u.Config, "next.yaml")
 				u.write(u.Config, text)
 				u.edit(u.address, "127.0.0.1:9443")
@@ -264,7 +265,7 @@ func TestRenewRepairsOnlyWhatNoLongerWorksForLocalUsers(t *testing.T) {
 			func(u *localUsers, k *api.Config) {
 				delete(k.Clusters, "staging")
 				delete(k.Contexts, "staging")
-				if !strings.Contains(string(contentOf(beside(u.Config, portsFile))), "staging") {
+				if !strings.Contains(string(filestate.Content(beside(u.Config, portsFile))), "staging") {
 					u.Error("the removed cluster's port is not recorded")
 				}
 			}, "is deleted",
@@ -286,7 +287,7 @@ func TestRenewRepairsOnlyWhatNoLongerWorksForLocalUsers(t *testing.T) {
 			}
 			c.repair(u, u.k)
 			want, _ := clientcmd.Write(*u.k)
-			if d := cmp.Diff(string(want), string(contentOf(u.ClientKubeconfig))); d != "" {
+			if d := cmp.Diff(string(want), string(filestate.Content(u.ClientKubeconfig))); d != "" {
 				t.Errorf("the kubeconfig (-want +got):\n%s", d)
 			}
 			if string(want) == string(before) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // withDraft is an installation of two clusters and the job ci, whose configuration has a copy.
@@ -34,7 +35,7 @@ func newWithDraft(t *testing.T, originalName string) withDraft {
 	d.socket = filepath.Join(short, "admin.sock")
 	edit(t, f.Config, added.Configuration.Admin.ControlSocket, d.socket)
 	must(0, os.Rename(f.Config, d.original))
-	write(t, d.draft, string(contentOf(d.original)))
+	write(t, d.draft, string(filestate.Content(d.original)))
 	return d
 }
 
@@ -104,7 +105,7 @@ func TestARemovalFromTheLoadedFileIgnoresItsCopies(t *testing.T) {
 			t.Errorf("deleted %q; %q", r.Deleted, r.Warnings)
 		}
 		for _, name := range []string{clientKubeconfig, startsFile} {
-			if text := string(contentOf(beside(d.original, name))); mentions(text, "staging") {
+			if text := string(filestate.Content(beside(d.original, name))); mentions(text, "staging") {
 				t.Errorf("%s is left with:\n%s", name, text)
 			}
 		}
@@ -147,7 +148,7 @@ func TestACopyInAnotherDirectoryIsKnownWhileTheOriginalRuns(t *testing.T) {
 	d := newWithDraft(t, mainConfig)
 	d.run(t, d.original)
 	d.Config = filepath.Join(t.TempDir(), mainConfig)
-	write(t, d.Config, string(contentOf(d.original)))
+	write(t, d.Config, string(filestate.Content(d.original)))
 	d.keepsFiles(t, func() {
 		_, err := Renew(t.Context(), RenewOptions{Config: d.Config})
 		wantText(t, err, "is a copy of "+d.original)
@@ -182,7 +183,7 @@ func TestARemovalNamesTheTargetOfALinkedSecret(t *testing.T) {
 	must(0, os.Rename(added.Token, target))
 	must(0, os.Symlink(target, added.Token))
 	r := must(RemoveCluster(t.Context(), f.ClusterOptions))
-	if !fileExists(target) || fileExists(added.Token) || mentions(r.Deleted, added.Token) || !mentions(r.Warnings, target) {
+	if !filestate.Exists(target) || filestate.Exists(added.Token) || mentions(r.Deleted, added.Token) || !mentions(r.Warnings, target) {
 		t.Errorf("deleted %q; %q", r.Deleted, r.Warnings)
 	}
 }

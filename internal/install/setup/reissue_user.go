@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 )
 
 // ReissueOptions say whose client credential is replaced.
@@ -61,24 +62,24 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 	if r.Auth, err = chooseAuth(r.Client, o.Auth); err != nil {
 		return nil, err
 	}
-	var files []replacement
+	var files []filechange.Replacement
 	r.Edited = slices.ContainsFunc(r.Client.Match, isToken)
 	if r.Edited {
 		if err := e.replaceTokens(client, r.Auth, o.TokenSHA256); err != nil {
 			return nil, err
 		}
-		files = make([]replacement, 1)
+		files = make([]filechange.Replacement, 1)
 		if files[0], r.Configuration, err = e.result(); err != nil {
 			return nil, err
 		}
 	}
 	var start string
-	err = e.disk.replaceAfter(files, func() (err error) {
+	err = e.disk.ReplaceAfter(files, func() (err error) {
 		start, err = o.IssueAndRevoke(r)
 		return err
 	})
 	if err != nil {
-		return nil, errors.Join(err, e.disk.undo())
+		return nil, errors.Join(err, e.disk.Undo())
 	}
 	r.Warnings = e.recordStart(r.Client.Name, start)
 	return r, nil

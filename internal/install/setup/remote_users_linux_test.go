@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 )
 
 func matchesOf(c *config.Client) string {
@@ -58,7 +59,9 @@ func TestARefusedUserGetsNoRolesAndChangesNothing(t *testing.T) {
 		"the CA key is not on this host": func(_ *testing.T, o *UserOptions) {
 			must(0, os.Remove(filepath.Join(filepath.Dir(o.Config), authority.KeyFile)))
 		},
-		"cannot replace": func(_ *testing.T, o *UserOptions) { must(0, os.MkdirAll(o.Config+stagedSuffix+"/full", 0o700)) },
+		"cannot replace": func(_ *testing.T, o *UserOptions) {
+			must(0, os.MkdirAll(o.Config+filechange.StagedSuffix+"/full", 0o700))
+		},
 	} {
 		t.Run(want, func(t *testing.T) {
 			h, r := firstHost(t)

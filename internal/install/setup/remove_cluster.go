@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/yamledit"
@@ -59,8 +60,8 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	}
 	d := e.disk
 	contexts, _ := e.siblings.localContexts(old, r.Configuration, o.ForClients) // the warnings are about new clusters
-	if err := d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}})); err != nil {
-		return r, errors.Join(err, d.undo())
+	if err := d.Replace(slices.Concat(putFile(d, dir, used.file()), contexts, []filechange.Replacement{{Path: r.Config, Content: text}})); err != nil {
+		return r, errors.Join(err, d.Undo())
 	}
 	_, token := clusterFiles(dir, o.Name)
 	r.Account = accountIn(token)

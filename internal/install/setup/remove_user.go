@@ -9,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -69,7 +70,7 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 		}
 	}
 	e.removeClient(client)
-	var file replacement
+	var file filechange.Replacement
 	if file, r.Configuration, err = e.result(); err != nil {
 		return r, err
 	}
@@ -82,8 +83,8 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 		}
 		return o.Revoke(&r, e.old, &e.old.Clients[client])
 	}
-	if err := e.disk.replaceAfter([]replacement{file}, revoke); err != nil {
-		return r, errors.Join(err, e.disk.undo())
+	if err := e.disk.ReplaceAfter([]filechange.Replacement{file}, revoke); err != nil {
+		return r, errors.Join(err, e.disk.Undo())
 	}
 	r.Deletion, r.Warnings = e.siblings.deleteFiles(e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)), nil)
 	r.Warnings = append(r.Warnings, e.recordStart(r.Client, "")...)

@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
@@ -79,11 +80,11 @@ type renewal struct {
 	cfg      *config.Configuration // old, or the bundle's configuration
 	dir      string                // the configuration file's directory
 	siblings *siblings
-	disk     disk
-	files    []replacement
-	created  []replacement   // the new files of a bundle, which are in place already
-	received *bundle         // nil without a bundle
-	bundled  map[string]bool // the paths of all files of a bundle, and of the damaged ones that it lacks
+	disk     filechange.Change
+	files    []filechange.Replacement
+	created  []filechange.Replacement // the new files of a bundle, which are in place already
+	received *bundle                  // nil without a bundle
+	bundled  map[string]bool          // the paths of all files of a bundle, and of the damaged ones that it lacks
 	comparison
 
 	servers     map[string]*api.Cluster // by cluster name, with the renewed CAs
@@ -106,7 +107,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	r := &renewal{RenewOptions: o, dir: e.dir, text: e.oldText, old: e.old, cfg: e.old, siblings: e.siblings, disk: *e.disk}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, r.disk.undo())
+			err = errors.Join(err, r.disk.Undo())
 		}
 	}()
 	switch {
@@ -126,8 +127,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	}
 	r.Warnings = append(r.Warnings, untried...)
 	if r.received != nil {
-		r.disk.config = e.path
-		r.disk.author = r.received.Author
+		r.disk.BeforeRename = noteAuthor(e.path, r.received.Author)
 	}
 	switch {
 	case o.Admin != nil:
@@ -175,7 +175,7 @@ func (r *renewal) commit() error {
 	if len(r.Changes) == 0 {
 		return nil
 	}
-	if err := r.disk.replace(r.files); err != nil || r.Bundle == nil || r.behind {
+	if err := r.disk.Replace(r.files); err != nil || r.Bundle == nil || r.behind {
 		return err
 	}
 	var deletion Deletion
@@ -240,7 +240,7 @@ func (r *renewal) fromCA() error {
 			continue
 		case selfSigned:
 			if a == nil {
-				if a, err = r.disk.newCA(r.dir); err != nil {
+				if a, err = createCA(&r.disk, r.dir); err != nil {
 					return err
 				}
 			}
@@ -276,13 +276,13 @@ func (r *renewal) trustCA(old *x509.Certificate, a *authority.Authority) {
 		}
 	}
 	if text, err := clientcmd.Write(*k); err == nil && changed {
-		r.files = append(r.files, replacement{path, text})
+		r.files = append(r.files, filechange.Replacement{Path: path, Content: text})
 		r.Changes = append(r.Changes, path+" trusts the installation's CA")
 	}
 }
 
 func (r *renewal) addCertificate(path string, chain []byte) {
-	r.files = append(r.files, replacement{path, chain})
+	r.files = append(r.files, filechange.Replacement{Path: path, Content: chain})
 	r.Changes = append(r.Changes, path+" "+describeExpiry(leafOf(chain).NotAfter))
 }
 

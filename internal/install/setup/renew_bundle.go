@@ -11,6 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // fromBundle takes the certificates, the credentials and the missing files from a bundle. With WithConfig, it also
@@ -52,7 +54,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	if r.behind {
 		r.warn("only the certificates are taken, because the bundle lacks updates that this host has taken; the last is of %s. "+
 			"See docs/changes.md#if-an-update-is-refused", r.saved.LastUpdate())
-		return r.disk.failure()
+		return r.disk.Failure()
 	}
 	certificates := len(r.files)
 	if err := r.takeFiles(ctx, b, bundled); err != nil {
@@ -61,7 +63,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	// The certificates mark a bundle as installed. Replace them last, so that an interrupted renewal can be
 	// repeated with the same bundle.
 	r.files = slices.Concat(r.files[certificates:], r.files[:certificates])
-	return r.disk.failure()
+	return r.disk.Failure()
 }
 
 // takeFiles takes all that is left in bundled after the certificates, and the configuration.
@@ -88,17 +90,17 @@ func (r *renewal) takeFiles(ctx context.Context, b *bundle, bundled map[string]b
 		switch {
 		case !left:
 			// The file is handled already.
-		case r.otherUsers[path] && !bytes.Equal(contentOf(path), f.Content):
+		case r.otherUsers[path] && !bytes.Equal(filestate.Content(path), f.Content):
 			r.warn("%s is not taken, because the bundle's configuration identifies that user in another way than this host's", path)
-		case !fileExists(path):
+		case !filestate.Exists(path):
 			if needed[path] || r.takesConfig() || !r.wasRemoved(path) {
 				r.create(path, f)
 			}
-		case bytes.Equal(contentOf(path), f.Content):
+		case bytes.Equal(filestate.Content(path), f.Content):
 			// The file is up to date.
 		case isAsked:
 			r.takeFile(path, f, tokens[path])
-		case !slices.ContainsFunc(r.files, func(next replacement) bool { return next.path == path }):
+		case !slices.ContainsFunc(r.files, func(next filechange.Replacement) bool { return next.Path == path }):
 			// The file is not among those that a new CA replaces.
 			differing = append(differing, path)
 		}
@@ -122,7 +124,7 @@ func setOf(paths []string) map[string]bool {
 
 func (r *renewal) create(path string, f bundleFile) {
 	r.put(f)
-	r.created = append(r.created, replacement{path, f.Content})
+	r.created = append(r.created, filechange.Replacement{Path: path, Content: f.Content})
 	r.Changes = append(r.Changes, path+" is new")
 }
 
@@ -184,7 +186,7 @@ func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[st
 }
 
 // put creates a new file in the configuration's directory at once. An existing file is replaced by commit.
-func (r *renewal) put(f bundleFile) { r.files = append(r.files, r.disk.put(r.dir, f)...) }
+func (r *renewal) put(f bundleFile) { r.files = append(r.files, putFile(&r.disk, r.dir, f)...) }
 
 // nextConfiguration returns this host's configuration if it has an edit, and otherwise the bundle's. It fails if this
 // host lacks the files or the ports that the bundle's needs.
@@ -226,10 +228,10 @@ func (r *renewal) takeConfiguration(text []byte) {
 	if !bytes.Equal(r.text, text) {
 		backup := filepath.Base(r.Config) + ".before"
 		if private(r.Config) {
-			r.disk.private = append(r.disk.private, filepath.Join(r.dir, backup))
+			r.disk.Private = append(r.disk.Private, filepath.Join(r.dir, backup))
 		}
 		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: r.text})
-		r.files = append(r.files, replacement{r.Config, text})
+		r.files = append(r.files, filechange.Replacement{Path: r.Config, Content: text})
 		r.Changes = append(r.Changes, r.Config+" is the bundle's; its previous content is in "+backup)
 	}
 	if added := clientsOnlyIn(r.cfg, r.old); added != nil {

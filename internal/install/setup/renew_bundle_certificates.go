@@ -4,6 +4,8 @@ import (
 	"crypto/x509"
 	"fmt"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // takeCertificates installs this host's certificates and keys, unless another CA issued them.
@@ -19,7 +21,7 @@ func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x50
 		delete(bundled, c.certFile)
 		delete(bundled, c.keyFile)
 		next := leafOf(chain.Content)
-		old := leafOf(contentOf(c.certFile)) // a damaged file is replaced
+		old := leafOf(filestate.Content(c.certFile)) // a damaged file is replaced
 		inBundle := chain.Content != nil && key.Content != nil
 		fromOtherCA := old.Raw != nil && !issuedBy(old, trusted)
 		mayStay := !r.NewAuthority && isValid(old)

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
@@ -52,8 +53,8 @@ func TestABundleBringsMissingFilesAndOnRequestTheConfiguration(t *testing.T) {
 		before := filesIn(t, dir)
 		must(Renew(t.Context(), RenewOptions{Config: second.Config, Bundle: bytes.NewReader(newBundle(t, first.Config, "bastion-2")), WithConfig: withConfig, ForClients: contextPerCluster}))
 		after, token := filesIn(t, dir), must(os.Stat(dir+"/staging.token"))
-		if after[dir+"/staging.token"] != "of-staging" || token.Mode() != 0o600 || *ownerOf(token) != *ownerOf(must(os.Stat(dir + "/prod.token"))) {
-			t.Errorf("the new token has mode %v and owner %v", token.Mode(), ownerOf(token))
+		if after[dir+"/staging.token"] != "of-staging" || token.Mode() != 0o600 || *filechange.OwnerOf(token) != *filechange.OwnerOf(must(os.Stat(dir + "/prod.token"))) {
+			t.Errorf("the new token has mode %v and owner %v", token.Mode(), filechange.OwnerOf(token))
 		}
 		if !strings.Contains(after[dir+"/staging.kubeconfig"], dir+"/staging.token") || after[dir+"/relay.key"] == "" {
 			t.Errorf("the relay's key is missing, or the new kubeconfig names another host's token:\n%s", after[dir+"/staging.kubeconfig"])

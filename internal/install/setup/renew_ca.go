@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -62,10 +63,10 @@ func (r *renewal) fromNewCA() error {
 		return err
 	}
 	keyFile := filepath.Join(r.dir, authority.KeyFile)
-	if !fileExists(keyFile) {
-		r.disk.file(keyFile, a.Pair().Key, 0o600, false)
+	if !filestate.Exists(keyFile) {
+		r.disk.File(keyFile, a.Pair().Key, 0o600, false)
 	} else {
-		r.files = append(r.files, replacement{keyFile, a.Pair().Key})
+		r.files = append(r.files, filechange.Replacement{Path: keyFile, Content: a.Pair().Key})
 	}
 	r.Changes = append(r.Changes, keyFile+" is the new CA key: back it up")
 	for _, c := range hostCertificates(r.cfg) {
@@ -81,13 +82,13 @@ func (r *renewal) fromNewCA() error {
 		if err != nil {
 			return err
 		}
-		r.files = append(r.files, replacement{c.keyFile, pair.Key})
+		r.files = append(r.files, filechange.Replacement{Path: c.keyFile, Content: pair.Key})
 		r.addCertificate(c.certFile, pair.Certificate)
 	}
 	if err := r.trustSuccessor(leafOf(a.Pair().Certificate), former); err != nil {
 		return err
 	}
-	return r.disk.failure()
+	return r.disk.Failure()
 }
 
 // takeCA replaces this host's CA and certificates with those of a bundle.
@@ -109,7 +110,7 @@ func (r *renewal) takeCA(bundled map[string]bundleFile) error {
 		return err
 	}
 	keyFile := filepath.Join(r.dir, authority.KeyFile)
-	if fileExists(keyFile) && !successor.Equal(former[0]) {
+	if filestate.Exists(keyFile) && !successor.Equal(former[0]) {
 		r.warn("%s is the key of the former CA: delete it", keyFile)
 	}
 	return r.trustSuccessor(successor, former)
@@ -147,7 +148,7 @@ func (r *renewal) trustSuccessor(successor *x509.Certificate, former []*x509.Cer
 			return fmt.Errorf("cannot tell whether a file trusts the former CA: %w", err)
 		}
 		if next, trusted := withSuccessor(text, successor, former); trusted {
-			r.files = append(r.files, replacement{path, next})
+			r.files = append(r.files, filechange.Replacement{Path: path, Content: next})
 			r.Changes = append(r.Changes, fmt.Sprintf("%s has the new CA, whose SHA-256 is %x",
 				path, sha256.Sum256(successor.Raw)))
 		}
@@ -170,7 +171,7 @@ func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.
 		}
 	}
 	if text, err := clientcmd.Write(*k); err == nil && changed {
-		r.files = append(r.files, replacement{path, text})
+		r.files = append(r.files, filechange.Replacement{Path: path, Content: text})
 		r.Changes = append(r.Changes, path+" trusts the new CA")
 	}
 }

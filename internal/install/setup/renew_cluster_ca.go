@@ -18,6 +18,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -164,6 +165,6 @@ func (r *renewal) reportMissingCAs(c *config.Cluster, stored, given *api.Cluster
 func (r *renewal) storeServer(c *config.Cluster, k *api.Config, server *api.Cluster) error {
 	k.Clusters[entryName(c)] = server
 	text, err := clientcmd.Write(*k)
-	r.files = append(r.files, replacement{c.Kubeconfig.Path, text})
+	r.files = append(r.files, filechange.Replacement{Path: c.Kubeconfig.Path, Content: text})
 	return err
 }

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
@@ -154,7 +155,7 @@ func TestRenewFailsOnlyForItsOwnTokensAndTheClustersCAs(t *testing.T) {
 		},
 		"the cluster was renamed": {
 			change: func(t *testing.T, _ *host, r Result) string {
-				write(t, r.Config, strings.ReplaceAll(string(contentOf(r.Config)), `"prod"`, `"live"`))
+				write(t, r.Config, strings.ReplaceAll(string(filestate.Content(r.Config)), `"prod"`, `"live"`))
 				return r.Token
 			},
 			renewed: true, trusted: true,
@@ -163,7 +164,7 @@ func TestRenewFailsOnlyForItsOwnTokensAndTheClustersCAs(t *testing.T) {
 			change: func(t *testing.T, h *host, r Result) string {
 				addCluster(t, r, "lab", h.api.URL, h.api.CAPEM, accountToken("2", time.Hour))
 				h.api.Handle("GET /api", http.HandlerFunc(func(_ http.ResponseWriter, asked *http.Request) {
-					if asked.Header.Get("Authorization") == "Bearer "+string(contentOf(beside(r.Config, "lab.token"))) {
+					if asked.Header.Get("Authorization") == "Bearer "+string(filestate.Content(beside(r.Config, "lab.token"))) {
 						t.Error("the other cluster's token was sent to this one")
 					}
 				}))
@@ -199,7 +200,7 @@ func TestRenewFailsOnlyForItsOwnTokensAndTheClustersCAs(t *testing.T) {
 			if err != nil || !mentions(got.Changes, "tls.crt is valid until") {
 				t.Fatalf("the rest was not renewed: %q, %v", got, err)
 			}
-			if renewed := string(contentOf(token)) == issued; renewed != c.renewed || trusts(r.Config, next) != c.trusted {
+			if renewed := string(filestate.Content(token)) == issued; renewed != c.renewed || trusts(r.Config, next) != c.trusted {
 				t.Errorf("the token is new: %t; the next CA is trusted: %t", renewed, trusts(r.Config, next))
 			}
 			if (got.Failures != nil) != (c.failure != "") || !mentions(got.Failures, c.failure) || !mentions(got.Warnings, c.warning) {
@@ -262,7 +263,7 @@ func TestABundlesListenerMayHaveThePortOfASocketUnit(t *testing.T) {
 	systemctlPrints(t, held.Addr().String()+" (Stream)")
 	bundle := bytes.NewReader(newBundle(t, first.Config, "bastion-2"))
 	must(Renew(t.Context(), RenewOptions{Config: second.Config, Bundle: bundle, WithConfig: true, ForClients: contextPerCluster}))
-	if clusters := ClusterNames(must(config.Parse(contentOf(second.Config), second.Config))); !slices.Contains(clusters, "staging") {
+	if clusters := ClusterNames(must(config.Parse(filestate.Content(second.Config), second.Config))); !slices.Contains(clusters, "staging") {
 		t.Errorf("the host has the clusters %q", clusters)
 	}
 }

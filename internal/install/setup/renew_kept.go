@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // comparison decides which of a receiver's files a bundle may replace: those whose version the sender has had.
@@ -99,7 +100,7 @@ func (r *renewal) isUnsent(path string) bool {
 // hasEdit reports whether a file of the bundle must not replace this host's, which a person or a command has changed.
 // The sender has no log of the files that each update replaces.
 func (r *renewal) hasEdit(path string) bool {
-	current := contentOf(path)
+	current := filestate.Content(path)
 	next := r.content[path]
 	switch {
 	case r.sent.Files[r.nameOf(path)] == nil, r.renewable[path] != nil:
@@ -118,7 +119,7 @@ func (r *renewal) wasRemoved(path string) bool {
 	if cluster, isToken := strings.CutSuffix(filepath.Base(path), ".token"); isToken {
 		path, _ = clusterFiles(r.dir, cluster)
 	}
-	return !fileExists(path) && r.isUnsent(path)
+	return !filestate.Exists(path) && r.isUnsent(path)
 }
 
 // hasSendersVersion reports whether a file has, or has had, the bundle's content.
@@ -131,12 +132,14 @@ func (r *renewal) hasSendersVersion(path string) bool {
 // credential stay together. A longer lifetime is no reason to keep a credential, which may have been revoked.
 func (r *renewal) whyStays(path string) string {
 	files := r.renewable[path]
-	isUnusable := func(path string) bool { return r.damage[path] != nil || isCutShort(contentOf(path), r.content[path]) }
+	isUnusable := func(path string) bool {
+		return r.damage[path] != nil || isCutShort(filestate.Content(path), r.content[path])
+	}
 	isChanged := func(path string) bool {
 		base := r.own.Files[r.nameOf(path)]
 		return r.content[path] != nil && base.Last().Hash != checksum(r.content[path])
 	}
-	expiredHere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(contentOf(path)) })
+	expiredHere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(filestate.Content(path)) })
 	expiredThere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(r.content[path]) })
 	switch {
 	case files == nil, slices.ContainsFunc(files, isUnusable), expiredHere && !expiredThere:
@@ -154,7 +157,7 @@ const cutShortFailure = "%s is kept, because the sender's copy is cut short: res
 // hasWholeToken reports whether the bundle has only the beginning of this host's file with a token. No check of the
 // sender's can tell that from a whole token.
 func (r *renewal) hasWholeToken(path string) bool {
-	return !r.received.Force && r.damage[path] == nil && isCutShort(r.content[path], contentOf(path))
+	return !r.received.Force && r.damage[path] == nil && isCutShort(r.content[path], filestate.Content(path))
 }
 
 // findOtherUsers compares the configuration that stays with the bundle's. It returns the clients that only this host
@@ -194,7 +197,7 @@ func (r *renewal) keep(path string) {
 // mayDelete reports whether the sender has had a file that is no longer needed. Otherwise the file is kept.
 func (r *renewal) mayDelete(path string) bool {
 	isClustersToken := filepath.Ext(path) == ".token"
-	if isClustersToken || len(contentOf(path)) == 0 || !r.isUnsent(path) {
+	if isClustersToken || len(filestate.Content(path)) == 0 || !r.isUnsent(path) {
 		return true
 	}
 	r.keep(path)

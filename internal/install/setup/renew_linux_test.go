@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/loadgen"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
@@ -145,32 +146,11 @@ func TestRenewalKeepsOwnersModesAndLinks(t *testing.T) {
 	write(t, r.Token, accountToken("1", time.Hour))
 	renewed := must(Renew(t.Context(), RenewOptions{Config: r.Config}))
 	after := must(os.Stat(r.Certificate))
-	if after.Mode() != before.Mode() || *ownerOf(after) != *ownerOf(before) || bytes.Equal(old, must(os.ReadFile(target))) {
-		t.Errorf("mode %v and owner %v, want %v and %v, and new content behind the link", after.Mode(), ownerOf(after), before.Mode(), ownerOf(before))
+	if after.Mode() != before.Mode() || *filechange.OwnerOf(after) != *filechange.OwnerOf(before) || bytes.Equal(old, must(os.ReadFile(target))) {
+		t.Errorf("mode %v and owner %v, want %v and %v, and new content behind the link", after.Mode(), filechange.OwnerOf(after), before.Mode(), filechange.OwnerOf(before))
 	}
 	if !strings.Contains(strings.Join(renewed.Warnings, ""), "add --kubeconfig") {
 		t.Errorf("no warning about the token: %q", renewed.Warnings)
-	}
-}
-
-func TestRenewalFollowsNoLinkOfAnotherUser(t *testing.T) {
-	for _, given := range []string{"link", "links", "files"} {
-		root := t.TempDir()
-		in := map[string]string{"links": filepath.Join(root, "links"), "files": filepath.Join(root, "files"), "link": filepath.Join(root, "links", "token")}
-		target := filepath.Join(in["files"], "token")
-		os.Mkdir(in["links"], 0o755)
-		os.Mkdir(in["files"], 0o755)
-		write(t, target, "old")
-		os.Symlink(target, in["link"])
-		if os.Lchown(in[given], 1234, 1234) != nil { // only root can; other users make the directories writable for all
-			for _, dir := range []string{filepath.Dir(root), root, in["links"]} {
-				os.Chmod(dir, 0o777)
-			}
-		}
-		err := new(disk).replace([]replacement{{in["link"], []byte("new")}})
-		if err == nil || !strings.Contains(err.Error(), "could redirect") || string(must(os.ReadFile(target))) != "old" {
-			t.Errorf("%s belongs to another user: %v", in[given], err)
-		}
 	}
 }
 

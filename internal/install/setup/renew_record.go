@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // This file keeps the [history.Record] of a host that installs a bundle.
@@ -32,14 +34,14 @@ func (r *renewal) noteOwnFiles() {
 // has had, all of the bundle's files.
 func (r *renewal) noteTakenFiles() (hasAll bool) {
 	for _, f := range r.files { // such as a kubeconfig that has only got the bundle's CAs
-		name := r.nameOf(f.path)
-		isSendersVersion := r.sent.Files[name] != nil && bytes.Equal(f.content, r.content[f.path])
+		name := r.nameOf(f.Path)
+		isSendersVersion := r.sent.Files[name] != nil && bytes.Equal(f.Content, r.content[f.Path])
 		if r.own.Files[name] != nil && !isSendersVersion {
-			r.own.Files[name] = r.own.Files[name].As(checksum(f.content))
+			r.own.Files[name] = r.own.Files[name].As(checksum(f.Content))
 		}
 	}
 	if r.received.Force && r.WithConfig { // the sender has never had what it has no log of
-		maps.DeleteFunc(r.own.Files, func(name string, _ history.Log) bool { return !fileExists(r.pathOf(name)) })
+		maps.DeleteFunc(r.own.Files, func(name string, _ history.Log) bool { return !filestate.Exists(r.pathOf(name)) })
 	}
 	hasAll = true
 	for name, sent := range r.sent.Files {
@@ -69,7 +71,7 @@ func (c *comparison) merged(own, sent history.Log) history.Log {
 func (r *renewal) saveUpdate(b *bundle) {
 	next := r.own.record(r.saved.Position)
 	hasAll := r.noteTakenFiles()
-	isShared := func(f replacement) bool { return b.Versions == nil || r.sent.Files[r.nameOf(f.path)] != nil }
+	isShared := func(f filechange.Replacement) bool { return b.Versions == nil || r.sent.Files[r.nameOf(f.Path)] != nil }
 	switch {
 	case r.WithConfig && b.Versions == nil: // nobody knows which versions the sender's files include
 		next = b.record()

@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
@@ -163,14 +165,14 @@ func TestAKilledRenewalCanBeRepeated(t *testing.T) {
 			return
 		}
 		for i, f := range r.files {
-			write(t, f.path+map[bool]string{false: stagedSuffix}[i < renamed], string(f.content))
+			write(t, f.Path+map[bool]string{false: filechange.StagedSuffix}[i < renamed], string(f.Content))
 		}
 		_, err := Renew(t.Context(), RenewOptions{Config: second.Config, Bundle: bytes.NewReader(bundle)})
 		for _, f := range r.files {
-			if err != nil || !bytes.Equal(must(os.ReadFile(f.path)), f.content) || fileExists(f.path+stagedSuffix) {
-				t.Errorf("killed after %d files: %s is not finished: %v", renamed, f.path, err)
+			if err != nil || !bytes.Equal(must(os.ReadFile(f.Path)), f.Content) || filestate.Exists(f.Path+filechange.StagedSuffix) {
+				t.Errorf("killed after %d files: %s is not finished: %v", renamed, f.Path, err)
 			}
-			write(t, f.path, before[f.path])
+			write(t, f.Path, before[f.Path])
 		}
 	}
 }

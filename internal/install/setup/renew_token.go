@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
@@ -36,7 +37,7 @@ func (r *renewal) addToken(path, token string, revoked bool) (replaced bool) {
 }
 
 func (r *renewal) replaceToken(path, token string) {
-	r.files = append(r.files, replacement{path, []byte(token)})
+	r.files = append(r.files, filechange.Replacement{Path: path, Content: []byte(token)})
 	r.Changes = append(r.Changes, path+" "+describeExpiry(claimsOf(token).expires()))
 }
 

@@ -9,7 +9,9 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -37,7 +39,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, e *configE
 	defer c.client.CloseIdleConnections()
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
+			err = errors.Join(err, d.Undo(), c.undo(context.WithoutCancel(ctx)))
 		}
 	}()
 	if err := c.checkNotServed(ctx, r.Configuration); err != nil {
@@ -63,17 +65,17 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, e *configE
 	if err != nil {
 		return err
 	}
-	put := func(path string, content []byte) []replacement {
-		return d.put(filepath.Dir(path), bundleFile{Name: filepath.Base(path), Secret: true, Content: content})
+	put := func(path string, content []byte) []filechange.Replacement {
+		return putFile(d, filepath.Dir(path), bundleFile{Name: filepath.Base(path), Secret: true, Content: content})
 	}
 	files := slices.Concat(put(r.Kubeconfig, kubeconfig), put(r.Token, []byte(token)))
-	if d.err != nil {
-		return d.failure()
+	if d.Err() != nil {
+		return d.Failure()
 	}
 	if err := o.Print(manifests); err != nil {
 		return err
 	}
-	return d.replace(files)
+	return d.Replace(files)
 }
 
 // checkReplaceable checks that kuberelay generated the cluster's files and that no other cluster uses its token. It
@@ -85,7 +87,7 @@ func (r *AddedCluster) checkReplaceable(served *config.Cluster, entry string) er
 		return fmt.Errorf("the cluster %s has no service account, because its users have their own credentials: "+
 			"put its new address and CA into %s, and run kuberelay renew --kubeconfig=FILE", name, served.Kubeconfig.Path)
 	}
-	generated := !fileExists(r.Kubeconfig) || generatedServer(r.Kubeconfig, entry, r.Token) != nil
+	generated := !filestate.Exists(r.Kubeconfig) || generatedServer(r.Kubeconfig, entry, r.Token) != nil
 	if !generated || served.Kubeconfig.Path != r.Kubeconfig {
 		return fmt.Errorf("kuberelay has not written %s, so it does not replace it: put the new address and credential into that file, and apply the roles of kuberelay rbac --cluster=%s",
 			served.Kubeconfig.Path, name)

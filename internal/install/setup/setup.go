@@ -20,7 +20,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 	"github.com/kuberelay/kuberelay/internal/reload/credscope"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -68,11 +70,8 @@ type Options struct {
 type Layout struct {
 	Config, Run, Log, State string
 	// Owner gets the secrets and the new directories that kuberelay writes to; nil: this user.
-	Owner *Owner
+	Owner *filechange.Owner
 }
-
-// Owner is the user that kuberelay will run as.
-type Owner struct{ UID, GID int }
 
 // Result says what was set up.
 type Result struct {
@@ -209,19 +208,19 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 // what is left.
 func Run(ctx context.Context, o Options) (r Result, err error) {
 	r.Paths = o.paths()
-	if fileExists(r.Config) {
+	if filestate.Exists(r.Config) {
 		return r, alreadySetUp(r.Paths)
 	}
-	if fileExists(r.AuthorityKey) {
+	if filestate.Exists(r.AuthorityKey) {
 		return r, fmt.Errorf("%s exists without a configuration. To bring an installation back, restore its whole backup (docs/changes.md); for a new one, move the files away, or choose another directory with --dir",
 			r.AuthorityKey)
 	}
-	if err := checkAbsent(r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig, r.Authority, r.AuthorityKey); err != nil {
+	if err := filechange.CheckAbsent(r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig, r.Authority, r.AuthorityKey); err != nil {
 		return r, err
 	}
 	if o.Host != "" {
 		if r.Host, err = resolveHost(ctx, o.Host, o.Address, true); err == nil {
-			err = checkAbsent(r.HostFile, r.GossipKey, r.RelayCertificate, r.RelayKey)
+			err = filechange.CheckAbsent(r.HostFile, r.GossipKey, r.RelayCertificate, r.RelayKey)
 		}
 		if err != nil {
 			return r, err
@@ -239,10 +238,10 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		return r, err
 	}
 	defer c.client.CloseIdleConnections()
-	d := &disk{owner: o.Layout.Owner}
+	d := &filechange.Change{Owner: o.Layout.Owner}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
+			err = errors.Join(err, d.Undo(), c.undo(context.WithoutCancel(ctx)))
 		}
 	}()
 	if o.NewAccount {
@@ -270,10 +269,10 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	d.secret(r.Token, []byte(token))
-	d.installAtomically(r.Config, false, text)
-	if d.err != nil {
-		return r, d.err
+	d.Secret(r.Token, []byte(token))
+	d.CreateAtomically(r.Config, false, text)
+	if d.Err() != nil {
+		return r, d.Err()
 	}
 	if err := o.Layout.checkLoads(r.Config); err != nil {
 		return r, err
@@ -338,28 +337,28 @@ func (r *Result) requestToken(ctx context.Context, c *cluster) (string, error) {
 
 // writeHost creates the directories, and the files that need no request to the cluster. It returns the
 // configuration as text and parsed; the caller writes that file last.
-func (o *Options) writeHost(d *disk, kubeconfig []byte, r *Result) ([]byte, *config.Configuration, error) {
-	d.directories(o.Layout)
-	if !fileExists(r.State) { // from now on, a missing state file means that state was lost
-		d.file(r.State, []byte(decision.EmptyState), 0o644, true) // the daemon may run as another user later
+func (o *Options) writeHost(d *filechange.Change, kubeconfig []byte, r *Result) ([]byte, *config.Configuration, error) {
+	createDirectories(d, o.Layout)
+	if !filestate.Exists(r.State) { // from now on, a missing state file means that state was lost
+		d.File(r.State, []byte(decision.EmptyState), 0o644, true) // the daemon may run as another user later
 	}
-	a, err := d.newCA(o.Layout.Config)
+	a, err := createCA(d, o.Layout.Config)
 	if err != nil {
 		return nil, nil, err
 	}
-	d.certificate(certificate{
+	createCertificate(d, certificate{
 		certFile: r.Certificate, keyFile: r.Key, names: []string{hosts.SharedHost(o.SharedName)},
 	}, a, r.Host)
 	if r.Host != nil {
-		d.public(r.HostFile, encodeHost(r.Host))
-		d.secret(r.GossipKey, []byte(gossip.NewKey()+"\n"))
-		d.certificate(r.relay(), a, r.Host)
+		d.Public(r.HostFile, encodeHost(r.Host))
+		d.Secret(r.GossipKey, []byte(gossip.NewKey()+"\n"))
+		createCertificate(d, r.relay(), a, r.Host)
 	}
 	if o.Team.Authority != nil {
-		d.public(r.IssuerAuthority, o.Team.Authority)
+		d.Public(r.IssuerAuthority, o.Team.Authority)
 	}
-	if d.err != nil {
-		return nil, nil, d.err
+	if d.Err() != nil {
+		return nil, nil, d.Err()
 	}
 	text, cfg, err := o.configuration(r)
 	if err != nil {
@@ -369,7 +368,7 @@ func (o *Options) writeHost(d *disk, kubeconfig []byte, r *Result) ([]byte, *con
 	if err != nil {
 		return nil, nil, err
 	}
-	d.secret(r.Kubeconfig, kubeconfig)
-	d.public(r.ClientKubeconfig, forClients)
-	return text, cfg, d.err
+	d.Secret(r.Kubeconfig, kubeconfig)
+	d.Public(r.ClientKubeconfig, forClients)
+	return text, cfg, d.Err()
 }

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -123,7 +124,7 @@ func TestANamedServiceAccountIsShared(t *testing.T) {
 	h := newHost(t)
 	h.api.Handle("POST "+accounts, fakeapi.Text(409, "{}"))
 	h.api.Handle("GET "+account, fakeapi.Text(200, `{"metadata":{"labels":{"a":"b","app.kubernetes.io/managed-by":"kuberelay"}}}`))
-	h.Layout.Owner = &Owner{os.Getuid(), os.Getgid()}
+	h.Layout.Owner = &filechange.Owner{os.Getuid(), os.Getgid()}
 	if r, err := h.run(t); err != nil || !strings.Contains(strings.Join(r.Warnings, ""), "replace its roles") {
 		t.Errorf("%+v, %v", r, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // sharedFiles returns the paths of the files that a configuration reads, other than the host's own
@@ -94,7 +95,7 @@ func filesOfCredential(c auth.CredentialConfig) (cas, others []string) {
 func bundledPaths(dir string, cfg *config.Configuration) []string {
 	paths := append(sharedFiles(cfg), filepath.Join(dir, authority.CertFile))
 	for _, name := range []string{portsFile, startsFile} {
-		if record := filepath.Join(dir, name); fileExists(record) {
+		if record := filepath.Join(dir, name); filestate.Exists(record) {
 			paths = append(paths, record)
 		}
 	}
@@ -184,4 +185,16 @@ func embedsCAKey(text []byte) bool {
 		}
 	}
 	return false
+}
+
+// replaceableFiles returns the files that a command may replace, besides the configuration file in dir.
+func replaceableFiles(dir string, cfg *config.Configuration) []string {
+	paths := sharedFiles(cfg)
+	for _, name := range []string{clientKubeconfig, portsFile, authority.CertFile, authority.KeyFile} {
+		paths = append(paths, filepath.Join(dir, name))
+	}
+	for _, c := range hostCertificates(cfg) {
+		paths = append(paths, c.certFile, c.keyFile)
+	}
+	return paths
 }

@@ -45,7 +45,7 @@ func siblingsOf(file string) (all []sibling) {
 }
 
 func readSibling(path string) sibling {
-	s := sibling{path: path, text: contentOf(path)}
+	s := sibling{path: path, text: filestate.Content(path)}
 	if cfg, err := config.Parse(s.text, s.path); err == nil {
 		s.cfg = cfg
 		s.files = sync.OnceValue(func() filestate.Set { return filestate.NewSet(sharedFiles(cfg)) })

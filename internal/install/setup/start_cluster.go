@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -73,7 +75,7 @@ func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 			delete(starts, client)
 		}
 		text, _ := json.MarshalIndent(starts, "", "  ") // strings always marshal
-		err = saveFile(nil, startsPath(e.dir), false, append(text, '\n'))
+		err = filechange.Save(nil, startsPath(e.dir), false, append(text, '\n'))
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("the starting cluster of %s is not updated: %v", client, err)}
@@ -84,7 +86,7 @@ func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 // dropUnsentStarts deletes this host's record if the sender has none, and would have sent one.
 func (r *renewal) dropUnsentStarts(b *bundle) {
 	path := filepath.Join(r.dir, startsFile)
-	if b.Sender == nil || r.bundled[path] || !fileExists(path) {
+	if b.Sender == nil || r.bundled[path] || !filestate.Exists(path) {
 		return
 	}
 	if starts, _ := readStarts(r.dir); len(starts) > 0 && !r.mayDelete(path) {

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // unitsDirectory has a directory for each running unit, with the secrets that systemd has passed to it.
@@ -30,7 +32,7 @@ func systemdCredentialAt(path string) systemdCredential {
 // if the credential comes from elsewhere, or is encrypted.
 func (c systemdCredential) source(ctx context.Context, dir string) string {
 	source := filepath.Join(dir, "secrets", c.name)
-	if !fileExists(source) {
+	if !filestate.Exists(source) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)

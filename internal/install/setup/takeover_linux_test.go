@@ -20,7 +20,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 const bastion1, bastion2, bastion3 = "bastion-1", "bastion-2", "bastion-3"
@@ -203,7 +205,7 @@ func TestADamagedHistoryIsAWarning(t *testing.T) {
 
 func TestASenderThatCannotRecordSendsItsOldHistory(t *testing.T) {
 	in := newInstallation(t)
-	blocked := in.path(bastion1, history.File+stagedSuffix)
+	blocked := in.path(bastion1, history.File+filechange.StagedSuffix)
 	must(0, os.MkdirAll(filepath.Join(blocked, "not-empty"), 0o755))
 	for _, name := range []string{"ci", "bob-2"} {
 		in.addUser(bastion1, name)
@@ -218,7 +220,7 @@ func TestASenderThatCannotRecordSendsItsOldHistory(t *testing.T) {
 
 func TestAHostThatCannotSaveItsPeersOrRecordIsUpdated(t *testing.T) {
 	in := newInstallation(t)
-	must(0, os.MkdirAll(in.path(bastion2, "host.yaml"+stagedSuffix+"/not-empty"), 0o755))
+	must(0, os.MkdirAll(in.path(bastion2, "host.yaml"+filechange.StagedSuffix+"/not-empty"), 0o755))
 	must(0, os.RemoveAll(in.path(bastion2, issued.Directory)))
 	write(t, in.path(bastion2, issued.Directory), "")
 	in.addUser(bastion1, "ci")
@@ -268,7 +270,7 @@ func TestTheStartingClusterLastsAsLongAsItsUser(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	write(t, filepath.Join(dir, startsFile), "{")
-	if added := must(AddUser(t.Context(), o)); !mentions(added.Warnings, startsFile) || string(contentOf(filepath.Join(dir, startsFile))) != "{" {
+	if added := must(AddUser(t.Context(), o)); !mentions(added.Warnings, startsFile) || string(filestate.Content(filepath.Join(dir, startsFile))) != "{" {
 		t.Errorf("a damaged file is replaced, or not named: %q", added.Warnings)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
@@ -138,10 +139,10 @@ func getWith(ctx context.Context, server *api.Cluster, token string) (code int, 
 }
 
 // tryBundled calls tryToken for each cluster whose token file is among files.
-func tryBundled(ctx context.Context, cfg *config.Configuration, files []replacement) (warnings []string, err error) {
+func tryBundled(ctx context.Context, cfg *config.Configuration, files []filechange.Replacement) (warnings []string, err error) {
 	bundled := func(path string) []byte {
-		if i := slices.IndexFunc(files, func(f replacement) bool { return f.path == path }); i >= 0 {
-			return files[i].content
+		if i := slices.IndexFunc(files, func(f filechange.Replacement) bool { return f.Path == path }); i >= 0 {
+			return files[i].Content
 		}
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -49,7 +50,7 @@ func TestRenewKeepsTheOnlyTokenThatAGatewayAccepts(t *testing.T) {
 		} else {
 			wantText(t, renewed.Warnings, "refuses the new token (403)")
 		}
-		if string(contentOf(r.Token)) != want {
+		if string(filestate.Content(r.Token)) != want {
 			t.Errorf("the gateway accepts the old token: %t, but the file has the wrong one; %v", acceptsOld, err)
 		}
 	}
@@ -62,7 +63,7 @@ func TestAGatewayThatRefusesBothTokensIsNoReasonForAShorterOne(t *testing.T) {
 	h.issues(Lifetime)
 	h.api.Handle("GET /api", gatewayRefusal)
 	must(Renew(t.Context(), RenewOptions{Config: r.Config, Admin: clientcmd.NewDefaultClientConfig(*h.admin, nil)}))
-	if string(contentOf(r.Token)) != old {
+	if string(filestate.Content(r.Token)) != old {
 		t.Error("the longer token is replaced")
 	}
 }

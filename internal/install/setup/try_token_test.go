@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -24,7 +25,7 @@ func TestABundlesTokenIsTried(t *testing.T) {
 		code, warnings int
 	}{{"good", 200, 0}, {"good", 403, 0}, {"good", 503, 1}, {"revoked", 200, 0}} {
 		h.api.Handle("GET /api", fakeapi.Token("good", fakeapi.Text(c.code, `{"kind":"Status"}`)))
-		warnings, err := tryBundled(t.Context(), cfg, []replacement{{r.Token, []byte(c.token + "\n")}})
+		warnings, err := tryBundled(t.Context(), cfg, []filechange.Replacement{{Path: r.Token, Content: []byte(c.token + "\n")}})
 		if len(warnings) != c.warnings || (err == nil) != (c.token == "good") {
 			t.Errorf("%+v: got %q, %v", c, warnings, err)
 		}

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 func TestABundleReplacesAnOperatorsTokenUnlessOnlyItsOwnHasExpired(t *testing.T) {
@@ -53,7 +56,7 @@ listeners: [{name: l, address: "127.0.0.1:7000", mode: single, cluster: staging}
 contexts: [{name: staging, context: {cluster: staging}}]}`)
 		r := must(RemoveCluster(t.Context(), f.ClusterOptions))
 		kept := sibling != "a copy"
-		if fileExists(added.Kubeconfig) != kept || fileExists(added.Token) != kept || mentions(r.Warnings, "other.yaml") != kept {
+		if filestate.Exists(added.Kubeconfig) != kept || filestate.Exists(added.Token) != kept || mentions(r.Warnings, "other.yaml") != kept {
 			t.Errorf("beside %s: deleted %q; %q", sibling, r.Deleted, r.Warnings)
 		}
 		if sibling == "an instance" && must(clientcmd.LoadFromFile(contexts)).Contexts["staging"] == nil {
@@ -79,7 +82,7 @@ func TestARemovalFromADraftKeepsTheFilesOfTheMainConfiguration(t *testing.T) {
 	o.Config = beside(added.Config, "draft.yaml")
 	write(t, o.Config, string(must(os.ReadFile(added.Config))))
 	r := must(RemoveCluster(t.Context(), o))
-	if !fileExists(added.Kubeconfig) || !fileExists(added.Token) || !mentions(r.Warnings, added.Config) {
+	if !filestate.Exists(added.Kubeconfig) || !filestate.Exists(added.Token) || !mentions(r.Warnings, added.Config) {
 		t.Errorf("deleted %q; %q", r.Deleted, r.Warnings)
 	}
 }
@@ -99,10 +102,10 @@ func TestAnInvalidFileIsACopyIfItHasTheSameControlSocket(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f, added := twoClusters(t)
 			draft := beside(added.Config, "next.yaml")
-			write(t, draft, string(contentOf(added.Config)))
+			write(t, draft, string(filestate.Content(added.Config)))
 			edit(t, draft, c.old, c.replacement)
 			r := must(RemoveCluster(t.Context(), f.ClusterOptions))
-			if fileExists(added.Token) == c.isCopy || mentions(r.Warnings, "do not revoke") == c.isCopy {
+			if filestate.Exists(added.Token) == c.isCopy || mentions(r.Warnings, "do not revoke") == c.isCopy {
 				t.Errorf("deleted %q; %q", r.Deleted, r.Warnings)
 			}
 		})
@@ -126,7 +129,7 @@ func TestNewSecretsGoToTheDaemonsUserEvenIfRootOwnsSome(t *testing.T) {
 		}
 		h.Host = "bastion-1"
 		must(Grow(t.Context(), h.Options))
-		if got := ownerOf(must(os.Stat(r.GossipKey))); got.UID != daemon {
+		if got := filechange.OwnerOf(must(os.Stat(r.GossipKey))); got.UID != daemon {
 			t.Errorf("user %d owns %q, but user %d gets the new secret", daemon, owned, got.UID)
 		}
 	}

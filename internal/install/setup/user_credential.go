@@ -11,13 +11,14 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // store verifies the user's own credential, and writes its file.
 func (a *addition) store(ctx context.Context) error {
-	if !a.options.Replace && fileExists(a.File) {
+	if !a.options.Replace && filestate.Exists(a.File) {
 		return fmt.Errorf("%s exists, and no file is replaced: delete it, unless another configuration uses it", a.File)
 	}
 	server, err := a.verify(ctx)
@@ -42,7 +43,7 @@ func (a *addition) store(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		a.files = append(a.files, replacement{a.cluster.Kubeconfig.Path, updatedKubeconfig(a.cluster.Kubeconfig.Path, text)})
+		a.files = append(a.files, filechange.Replacement{Path: a.cluster.Kubeconfig.Path, Content: updatedKubeconfig(a.cluster.Kubeconfig.Path, text)})
 		a.warn("health checks and discovery also used the previous credential, and now use the new one")
 		a.Warnings = append(a.Warnings, discoveryWarnings(ctx, a.cluster, server, a.Stored)...)
 	}
@@ -51,8 +52,8 @@ func (a *addition) store(ctx context.Context) error {
 		return err
 	}
 	file := bundleFile{Name: filepath.Base(a.File), Secret: true, Content: updatedKubeconfig(a.File, text)}
-	a.files = append(a.files, a.disk.put(filepath.Dir(a.File), file)...)
-	return a.disk.failure()
+	a.files = append(a.files, putFile(a.disk, filepath.Dir(a.File), file)...)
+	return a.disk.Failure()
 }
 
 // checkSameUser refuses a renewal after which the cluster would take the user for somebody else. previous is nil if

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -67,7 +68,7 @@ func TestACopyReplacesOnlyItsOwnStoredCredentials(t *testing.T) {
 	h, r := ownCredentials(t, "probe-canary")
 	ann := must(AddUser(t.Context(), h.withToken(t, "ann", "ann-canary")))
 	draft := beside(r.Config, "next.yaml")
-	write(t, draft, string(contentOf(r.Config)))
+	write(t, draft, string(filestate.Content(r.Config)))
 	addToDraft := func(name, token string, replace bool) error {
 		o := h.withToken(t, name, token)
 		o.Config = draft
@@ -76,7 +77,7 @@ func TestACopyReplacesOnlyItsOwnStoredCredentials(t *testing.T) {
 		return err
 	}
 	wantText(t, addToDraft("ann", "ann-canary-2", true), "is a copy of "+r.Config)
-	if mentions(string(contentOf(ann.File)), "canary-2") {
+	if mentions(string(filestate.Content(ann.File)), "canary-2") {
 		t.Error("the original's credential is replaced")
 	}
 	must(0, addToDraft("bob", "bob-canary", false))

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -272,7 +273,7 @@ func TestNoHostKeepsAnOldCredential(t *testing.T) {
 
 		h.admin.AuthInfos["u"].Token = "ben-canary"
 		must(Renew(t.Context(), RenewOptions{Config: r.Config, Admin: clientcmd.NewDefaultClientConfig(*h.admin, nil)}))
-		write(t, Users(must(config.Load(r.Config)))[0].File+stagedSuffix, "ann-canary-3") // of a killed --replace
+		write(t, Users(must(config.Load(r.Config)))[0].File+filechange.StagedSuffix, "ann-canary-3") // of a killed --replace
 		must(RemoveUser(t.Context(), RemoveUserOptions{Config: r.Config, Name: "ann"}))
 		if !withConfig {
 			write(t, second.Config, h.files(t)[r.Config]) // as from Git

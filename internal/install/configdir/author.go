@@ -1,4 +1,4 @@
-package setup
+package configdir
 
 import (
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
@@ -9,22 +9,22 @@ import (
 // This file tells the daemon who has written a configuration file. It ignores errors: at worst, the audit log names
 // whoever reloads.
 
-// noteAuthor returns a [filechange.Change.BeforeRename] that notes an edit of the configuration file at path. After the
+// NoteAuthor returns a [filechange.Change.BeforeRename] that notes an edit of the configuration file at path. After the
 // rename would be too late for a daemon that notices the new file at once.
-func noteAuthor(path string, who operator.Identity) func([]filechange.Replacement) {
+func NoteAuthor(path string, who operator.Identity) func([]filechange.Replacement) {
 	return func(files []filechange.Replacement) {
 		for _, f := range files {
 			if f.Path != path {
 				continue
 			}
-			if before, after := hashOfFile(f.Path), checksum(f.Content); before != after {
+			if before, after := history.HashOfFile(f.Path), history.Hash(f.Content); before != after {
 				_ = operator.NoteEdit(f.Path, before, after, who)
 			}
 		}
 	}
 }
 
-// noteCreator notes who has created the file.
-func noteCreator(path string, who operator.Identity) {
-	_ = operator.NoteEdit(path, history.Absent, hashOfFile(path), who)
+// NoteCreator notes who has created the configuration file.
+func NoteCreator(path string, who operator.Identity) {
+	_ = operator.NoteEdit(path, history.Absent, history.HashOfFile(path), who)
 }

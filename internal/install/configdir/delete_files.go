@@ -1,4 +1,4 @@
-package setup
+package configdir
 
 import (
 	"errors"
@@ -21,19 +21,19 @@ type Deletion struct {
 	Undecided []string
 }
 
-// deleteFiles deletes files that the configuration no longer needs, unless a sibling uses them. A copy
+// DeleteFiles deletes files that the configuration no longer needs, unless a sibling uses them. A copy
 // of the configuration does not preserve the files that old named, or a removed user's credential would stay.
 // mayDelete, unless nil, has the last word.
-func (s *siblings) deleteFiles(old *config.Configuration, paths []string, mayDelete func(path string) bool) (d Deletion, warnings []string) {
-	named := filestate.NewSet(sharedFiles(old))
+func (s *Siblings) DeleteFiles(old *config.Configuration, paths []string, mayDelete func(path string) bool) (d Deletion, warnings []string) {
+	named := filestate.NewSet(SharedFiles(old))
 	for _, path := range paths {
-		usesIt := func(other sibling) bool { return other.uses(path) }
+		usesIt := func(other Sibling) bool { return other.Uses(path) }
 		if !named.Contains(path) && slices.ContainsFunc(s.all, usesIt) {
 			continue
 		}
-		if user := s.find(usesIt); user != nil {
+		if user := s.Find(usesIt); user != nil {
 			warnings = append(warnings, s.describeKept(path, user))
-			if s.ambiguous && user.sameInstance {
+			if s.ambiguous && user.SameInstance {
 				d.Undecided = append(d.Undecided, path)
 			}
 			continue
@@ -59,15 +59,15 @@ func (s *siblings) deleteFiles(old *config.Configuration, paths []string, mayDel
 }
 
 // describeKept says why a file is not deleted.
-func (s *siblings) describeKept(path string, user *sibling) string {
+func (s *Siblings) describeKept(path string, user *Sibling) string {
 	advice := "do not revoke its credential while that instance needs it"
 	switch {
-	case user.sameInstance && s.ambiguous:
+	case user.SameInstance && s.ambiguous:
 		advice = "no running kuberelay names either file, so that one may be the original"
-	case user.sameInstance:
+	case user.SameInstance:
 		advice = "delete it once that file no longer does"
 	}
-	return fmt.Sprintf("%s is kept, because %s uses it: %s", path, user.path, advice)
+	return fmt.Sprintf("%s is kept, because %s uses it: %s", path, user.Path, advice)
 }
 
 // linkTarget returns the file to which a symbolic link leads; "" if path is no link, or leads to no file.

@@ -1,4 +1,4 @@
-package setup
+package configdir
 
 import (
 	"cmp"
@@ -15,20 +15,21 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/filelock"
 )
 
-var errBusy = errors.New("another kuberelay init, hosts, clusters, users or renew command is running: try again")
+// ErrBusy means that the lock has not become free in time.
+var ErrBusy = errors.New("another kuberelay init, hosts, clusters, users or renew command is running: try again")
 
-// lockClusters waits until no other command changes the hosts, clusters or users of a configuration file.
+// Lock waits until no other command changes the hosts, clusters or users of a configuration file.
 // It locks a temporary file, because a command may create or replace any other. It also locks the
 // CA key, which is the only lock in a read-only directory. It does not lock the
 // directory, because every user who can read that could then block these commands.
-func lockClusters(ctx context.Context, configPath string) (unlock func(), err error) {
+func Lock(ctx context.Context, configPath string) (unlock func(), err error) {
 	var temporary *os.File
 	target, _ := filepath.EvalSymlinks(configPath)
 	for _, path := range []string{cmp.Or(target, configPath), configPath} { // a symlink's target may be read-only
 		if temporary, err = openLocked(ctx, filepath.Join(filepath.Dir(path), ".lock"), os.O_RDONLY|os.O_CREATE); err == nil {
 			break
 		}
-		if errors.Is(err, errBusy) {
+		if errors.Is(err, ErrBusy) {
 			return nil, err
 		}
 	}
@@ -61,7 +62,7 @@ func openLocked(ctx context.Context, path string, flag int) (*os.File, error) {
 	case errors.Is(err, fs.ErrPermission):
 		err = fmt.Errorf("%w: run this as root", err)
 	case errors.Is(err, filelock.ErrLocked):
-		err = errBusy
+		err = ErrBusy
 	}
 	return f, err
 }

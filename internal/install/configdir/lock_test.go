@@ -1,4 +1,4 @@
-package setup
+package configdir
 
 import (
 	"context"
@@ -20,11 +20,11 @@ func TestCommandsExcludeEachOtherWithAndWithoutTheCAKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 2 {
-				unlock, err := lockClusters(failFast, filepath.Join(dir, "config.yaml"))
+				unlock, err := Lock(failFast, filepath.Join(dir, "config.yaml"))
 				if err != nil {
 					t.Fatal(err)
 				}
-				_, err = lockClusters(failFast, filepath.Join(dir, "config.yaml"))
+				_, err = Lock(failFast, filepath.Join(dir, "config.yaml"))
 				unlock()
 				if err == nil || !strings.HasSuffix(err.Error(), "is running: try again") {
 					t.Errorf("the second command: %v", err)

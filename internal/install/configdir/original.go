@@ -1,4 +1,4 @@
-package setup
+package configdir
 
 import (
 	"cmp"
@@ -17,35 +17,35 @@ import (
 // statusTimeout bounds the query for the running process's configuration file.
 const statusTimeout = 5 * time.Second
 
-// siblings are the other configurations with which a configuration file may share files.
+// Siblings are the other configurations with which a configuration file may share files.
 //
 // Of the files that configure one instance, the original is the one that the running process has loaded, or else
-// mainConfig. The others are copies, such as backups and drafts.
-type siblings struct {
-	file string
-	all  []sibling
-	// running is the configuration of the instance's process; nil if none responds.
-	running *admin.ConfigStatus
-	// original is the path of the original if file is known to be a copy, and "" otherwise.
-	original string
+// [MainConfig]. The others are copies, such as backups and drafts.
+type Siblings struct {
+	File string
+	all  []Sibling
+	// Running is the configuration of the instance's process; nil if none responds.
+	Running *admin.ConfigStatus
+	// Original is the path of the original if File is known to be a copy, and "" otherwise.
+	Original string
 	// ambiguous is true if several files configure the instance, and any of them may be the original.
 	ambiguous bool
 }
 
-// findSiblings returns the siblings of a file whose content is cfg.
-func findSiblings(ctx context.Context, file string, cfg *config.Configuration) *siblings {
-	s := &siblings{file: file, all: siblingsOf(file), running: runningConfig(ctx, cfg.Admin.ControlSocket)}
-	original, known := originalOf(file, cfg, cmp.Or(s.running, new(admin.ConfigStatus)).File)
-	isOriginal := known && filestate.SameFile(original.path, file)
+// FindSiblings returns the siblings of a file whose content is cfg.
+func FindSiblings(ctx context.Context, file string, cfg *config.Configuration) *Siblings {
+	s := &Siblings{File: file, all: siblingsOf(file), Running: runningConfig(ctx, cfg.Admin.ControlSocket)}
+	original, known := originalOf(file, cfg, cmp.Or(s.Running, new(admin.ConfigStatus)).File)
+	isOriginal := known && filestate.SameFile(original.Path, file)
 	if known && !isOriginal {
-		s.original = original.path
+		s.Original = original.Path
 		s.all = slices.Insert(s.all, 0, original) // it may be in another directory
 	}
 	for i := range s.all {
 		other := &s.all[i]
-		other.sameInstance = other.configures(cfg)
-		other.isCopy = other.sameInstance && isOriginal && filepath.Base(other.path) != mainConfig
-		if other.sameInstance && !known {
+		other.SameInstance = other.configures(cfg)
+		other.isCopy = other.SameInstance && isOriginal && filepath.Base(other.Path) != MainConfig
+		if other.SameInstance && !known {
 			s.ambiguous = true
 		}
 	}
@@ -54,7 +54,7 @@ func findSiblings(ctx context.Context, file string, cfg *config.Configuration) *
 
 // originalOf returns the original of the instance that a file configures, which may be that file. loaded is the
 // file of the running process, or "".
-func originalOf(file string, cfg *config.Configuration, loaded string) (_ sibling, known bool) {
+func originalOf(file string, cfg *config.Configuration, loaded string) (_ Sibling, known bool) {
 	dir := filepath.Dir(file)
 	var candidates []string
 	if filepath.IsAbs(loaded) {
@@ -63,15 +63,15 @@ func originalOf(file string, cfg *config.Configuration, loaded string) (_ siblin
 	if loaded != "" { // in a container, the process may see the directory at another path
 		candidates = append(candidates, filepath.Join(dir, filepath.Base(loaded)))
 	}
-	for _, path := range append(candidates, filepath.Join(dir, mainConfig)) {
+	for _, path := range append(candidates, filepath.Join(dir, MainConfig)) {
 		if filestate.SameFile(path, file) {
-			return sibling{path: file}, true
+			return Sibling{Path: file}, true
 		}
 		if other := readSibling(path); other.configures(cfg) {
 			return other, true
 		}
 	}
-	return sibling{}, false
+	return Sibling{}, false
 }
 
 // runningConfig returns the configuration of the process at a control socket; nil if none responds.
@@ -87,11 +87,11 @@ func runningConfig(ctx context.Context, socket string) *admin.ConfigStatus {
 	return status.Config
 }
 
-// mayBeCopy reports whether another file is, or may be, the original.
-func (s *siblings) mayBeCopy() bool { return s.original != "" || s.ambiguous }
+// MayBeCopy reports whether another file is, or may be, the original.
+func (s *Siblings) MayBeCopy() bool { return s.Original != "" || s.ambiguous }
 
-// find returns the first sibling that matches and is not known to be a copy, or nil.
-func (s *siblings) find(matches func(sibling) bool) *sibling {
+// Find returns the first sibling that matches and is not known to be a copy, or nil.
+func (s *Siblings) Find(matches func(Sibling) bool) *Sibling {
 	for i, other := range s.all {
 		if !other.isCopy && matches(other) {
 			return &s.all[i]
@@ -100,30 +100,30 @@ func (s *siblings) find(matches func(sibling) bool) *sibling {
 	return nil
 }
 
-// checkNotCopy returns an error if the file is known to be a copy. effect says what the command would do to the original.
-func (s *siblings) checkNotCopy(effect string) error {
-	if s.original == "" {
+// CheckNotCopy returns an error if the file is known to be a copy. effect says what the command would do to the original.
+func (s *Siblings) CheckNotCopy(effect string) error {
+	if s.Original == "" {
 		return nil
 	}
 	return fmt.Errorf("nothing was changed, because %s is a copy of %s, and this command would %s: run it with --config=%s",
-		s.file, s.original, effect, message.ShellWord(s.original))
+		s.File, s.Original, effect, message.ShellWord(s.Original))
 }
 
-// checkOverwrite returns an error if the file may be a copy, and the original uses one of paths.
-func (s *siblings) checkOverwrite(paths ...string) error {
-	if !s.mayBeCopy() {
+// CheckOverwrite returns an error if the file may be a copy, and the original uses one of paths.
+func (s *Siblings) CheckOverwrite(paths ...string) error {
+	if !s.MayBeCopy() {
 		return nil
 	}
 	for _, path := range paths {
-		user := s.find(func(other sibling) bool { return other.sameInstance && other.uses(path) })
+		user := s.Find(func(other Sibling) bool { return other.SameInstance && other.Uses(path) })
 		switch {
 		case user == nil:
 			continue
 		case s.ambiguous:
 			return fmt.Errorf("nothing was changed, because this command would replace %s, which %s uses, and either that or %s may be the original: "+
-				"move the copy to another directory, or start kuberelay if it is stopped", path, user.path, s.file)
-		case user.path == s.original:
-			return s.checkNotCopy("replace " + path)
+				"move the copy to another directory, or start kuberelay if it is stopped", path, user.Path, s.File)
+		case user.Path == s.Original:
+			return s.CheckNotCopy("replace " + path)
 		}
 	}
 	return nil

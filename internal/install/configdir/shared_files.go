@@ -1,4 +1,4 @@
-package setup
+package configdir
 
 import (
 	"path/filepath"
@@ -9,24 +9,23 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
-// sharedFiles returns the paths of the files that a configuration reads, other than the host's own
+// SharedFiles returns the paths of the files that a configuration reads, other than the host's own
 // certificates. Some of them are "".
-func sharedFiles(cfg *config.Configuration) []string {
-	return slices.Concat(caFiles(cfg), clusterCAFiles(cfg), verbatimFiles(cfg))
+func SharedFiles(cfg *config.Configuration) []string {
+	return slices.Concat(CAFiles(cfg), ClusterCAFiles(cfg), VerbatimFiles(cfg))
 }
 
-// caFiles returns the shared files of which only the certificates matter.
-func caFiles(cfg *config.Configuration) []string {
+// CAFiles returns the shared files of which only the certificates matter.
+func CAFiles(cfg *config.Configuration) []string {
 	all := []string{cfg.Gossip.Relay.CAFile}
 	for i := range cfg.Credentials {
 		if k := cfg.Credentials[i].Kubeconfig; k != nil {
-			cas, _ := kubeconfigFiles(k.Path)
+			cas, _ := KubeconfigFiles(k.Path)
 			all = append(all, cas...)
 		}
 	}
@@ -48,25 +47,25 @@ func caFiles(cfg *config.Configuration) []string {
 	return all
 }
 
-// clusterCAFiles returns the CA files of the clusters' kubeconfigs. Other hosts need them unchanged, because
+// ClusterCAFiles returns the CA files of the clusters' kubeconfigs. Other hosts need them unchanged, because
 // gossip.UpstreamID identifies an API server by all of such a file's PEM blocks.
-func clusterCAFiles(cfg *config.Configuration) (all []string) {
+func ClusterCAFiles(cfg *config.Configuration) (all []string) {
 	for i := range cfg.Clusters {
-		cas, _ := kubeconfigFiles(cfg.Clusters[i].Kubeconfig.Path)
+		cas, _ := KubeconfigFiles(cfg.Clusters[i].Kubeconfig.Path)
 		all = append(all, cas...)
 	}
 	return all
 }
 
-// verbatimFiles returns the shared files of which other hosts need more than the certificates.
-func verbatimFiles(cfg *config.Configuration) []string {
+// VerbatimFiles returns the shared files of which other hosts need more than the certificates.
+func VerbatimFiles(cfg *config.Configuration) []string {
 	all := append([]string{cfg.Webhook.URLFile}, cfg.Gossip.SecretKeyFiles...)
 	for i := range cfg.Clusters {
-		_, others := kubeconfigFiles(cfg.Clusters[i].Kubeconfig.Path)
+		_, others := KubeconfigFiles(cfg.Clusters[i].Kubeconfig.Path)
 		all = append(all, others...)
 	}
 	for i := range cfg.Credentials {
-		_, others := filesOfCredential(cfg.Credentials[i])
+		_, others := FilesOfCredential(cfg.Credentials[i])
 		all = append(all, others...)
 	}
 	for i := range cfg.Listeners {
@@ -77,11 +76,11 @@ func verbatimFiles(cfg *config.Configuration) []string {
 	return all
 }
 
-// filesOfCredential is like [kubeconfigFiles], for a credential of any kind. No path is "".
-func filesOfCredential(c auth.CredentialConfig) (cas, others []string) {
+// FilesOfCredential is like [KubeconfigFiles], for a credential of any kind. No path is "".
+func FilesOfCredential(c auth.CredentialConfig) (cas, others []string) {
 	switch {
 	case c.Kubeconfig != nil:
-		cas, others = kubeconfigFiles(c.Kubeconfig.Path)
+		cas, others = KubeconfigFiles(c.Kubeconfig.Path)
 	case c.ClientCertificate != nil:
 		others = []string{c.ClientCertificate.CertFile, c.ClientCertificate.KeyFile}
 	default:
@@ -91,10 +90,10 @@ func filesOfCredential(c auth.CredentialConfig) (cas, others []string) {
 	return slices.DeleteFunc(cas, isEmpty), slices.DeleteFunc(others, isEmpty)
 }
 
-// bundledPaths returns the shared files, and those that commands write for all hosts into dir. Some of them are "".
-func bundledPaths(dir string, cfg *config.Configuration) []string {
-	paths := append(sharedFiles(cfg), filepath.Join(dir, authority.CertFile))
-	for _, name := range []string{portsFile, startsFile} {
+// BundledPaths returns the shared files, and those that commands write for all hosts into dir. Some of them are "".
+func BundledPaths(dir string, cfg *config.Configuration) []string {
+	paths := append(SharedFiles(cfg), filepath.Join(dir, authority.CertFile))
+	for _, name := range []string{PortsFile, StartsFile} {
 		if record := filepath.Join(dir, name); filestate.Exists(record) {
 			paths = append(paths, record)
 		}
@@ -102,39 +101,41 @@ func bundledPaths(dir string, cfg *config.Configuration) []string {
 	return paths
 }
 
-func isInside(dir, path string) bool {
+// IsInside reports whether a path is in a directory or below it. It follows no symlink.
+func IsInside(dir, path string) bool {
 	name, err := filepath.Rel(dir, path)
 	return err == nil && filepath.IsLocal(name)
 }
 
-// routineFiles returns the files of which every copy is as good as another, so that a change is no edit: the host's
+// RoutineFiles returns the files of which every copy is as good as another, so that a change is no edit: the host's
 // certificates and the clusters' tokens.
-func routineFiles(dir string, cfg *config.Configuration) map[string]bool {
-	routine := clusterTokens(dir, cfg)
-	for _, c := range hostCertificates(cfg) {
-		routine[c.certFile] = true
-		routine[c.keyFile] = true
+func RoutineFiles(dir string, cfg *config.Configuration) map[string]bool {
+	routine := ClusterTokens(dir, cfg)
+	for _, c := range HostCertificates(cfg) {
+		routine[c.CertFile] = true
+		routine[c.KeyFile] = true
 	}
 	return routine
 }
 
-func clusterTokens(dir string, cfg *config.Configuration) map[string]bool {
+// ClusterTokens returns the paths that kuberelay chooses for the tokens of a configuration's clusters.
+func ClusterTokens(dir string, cfg *config.Configuration) map[string]bool {
 	tokens := make(map[string]bool)
 	for i := range cfg.Clusters {
-		_, token := clusterFiles(dir, entryName(&cfg.Clusters[i]))
+		_, token := ClusterFiles(dir, EntryName(&cfg.Clusters[i]))
 		tokens[token] = true
 	}
 	return tokens
 }
 
-// renewableFiles returns the files that a job may renew on each host: revocation lists, and the credentials that no
+// RenewableFiles returns the files that a job may renew on each host: revocation lists, and the credentials that no
 // command of kuberelay writes. It maps each to all files of its credential.
-func renewableFiles(dir string, cfg *config.Configuration) map[string][]string {
-	written := routineFiles(dir, cfg)
+func RenewableFiles(dir string, cfg *config.Configuration) map[string][]string {
+	written := RoutineFiles(dir, cfg)
 	credentials := slices.Clone(cfg.Credentials)
 	for i := range cfg.Clusters {
 		c := &cfg.Clusters[i]
-		written[c.Kubeconfig.Path] = healthTokenFile(c) != "" || healthCredential(c) != nil
+		written[c.Kubeconfig.Path] = HealthTokenFile(c) != "" || HealthCredential(c) != nil
 		credentials = append(credentials, auth.CredentialConfig{Kubeconfig: &c.Kubeconfig})
 	}
 	renewable := make(map[string][]string)
@@ -142,8 +143,8 @@ func renewableFiles(dir string, cfg *config.Configuration) map[string][]string {
 		if c.Kubeconfig != nil && usercred.IsFile(c.Kubeconfig.Path) {
 			continue
 		}
-		_, files := filesOfCredential(c)
-		files = slices.DeleteFunc(files, func(path string) bool { return written[path] || !isInside(dir, path) })
+		_, files := FilesOfCredential(c)
+		files = slices.DeleteFunc(files, func(path string) bool { return written[path] || !IsInside(dir, path) })
 		for _, path := range files {
 			renewable[path] = files
 		}
@@ -156,9 +157,9 @@ func renewableFiles(dir string, cfg *config.Configuration) map[string][]string {
 	return renewable
 }
 
-// kubeconfigFiles returns the CA files that a kubeconfig refers to. others has the kubeconfig itself, and its
+// KubeconfigFiles returns the CA files that a kubeconfig refers to. others has the kubeconfig itself, and its
 // users' files, except exec plugins.
-func kubeconfigFiles(path string) (cas, others []string) {
+func KubeconfigFiles(path string) (cas, others []string) {
 	others = []string{path}
 	k, err := kubeconfigfile.Load(path)
 	if err != nil || clientcmd.ResolveLocalPaths(k) != nil {
@@ -171,30 +172,4 @@ func kubeconfigFiles(path string) (cas, others []string) {
 		others = append(others, user.ClientCertificate, user.ClientKey, user.TokenFile)
 	}
 	return cas, others
-}
-
-// embedsCAKey reports whether text is a kubeconfig with a private key in a certificate-authority-data field.
-func embedsCAKey(text []byte) bool {
-	k, err := clientcmd.Load(text)
-	if err != nil {
-		return false
-	}
-	for _, cluster := range k.Clusters {
-		if pemcert.HasKey(cluster.CertificateAuthorityData) {
-			return true
-		}
-	}
-	return false
-}
-
-// replaceableFiles returns the files that a command may replace, besides the configuration file in dir.
-func replaceableFiles(dir string, cfg *config.Configuration) []string {
-	paths := sharedFiles(cfg)
-	for _, name := range []string{clientKubeconfig, portsFile, authority.CertFile, authority.KeyFile} {
-		paths = append(paths, filepath.Join(dir, name))
-	}
-	for _, c := range hostCertificates(cfg) {
-		paths = append(paths, c.certFile, c.keyFile)
-	}
-	return paths
 }

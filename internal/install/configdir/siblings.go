@@ -1,4 +1,4 @@
-package setup
+package configdir
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -14,26 +15,20 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// kuberelay init writes the configuration file mainConfig, by default into packagedDirectory.
-const (
-	mainConfig        = "config.yaml"
-	packagedDirectory = "/etc/kuberelay"
-)
-
-// sibling is another YAML file in a configuration's directory, such as that of kuberelay@NAME.service.
-type sibling struct {
-	path string
-	text []byte
-	cfg  *config.Configuration // nil if the file is no valid configuration
-	// files returns the files that cfg names. It is nil if cfg is.
+// Sibling is another YAML file in a configuration's directory, such as that of kuberelay@NAME.service.
+type Sibling struct {
+	Path   string
+	text   []byte
+	Config *config.Configuration // nil if the file is no valid configuration
+	// files returns the files that Config names. It is nil if Config is.
 	files func() filestate.Set
 
-	// The following are set by [findSiblings].
-	sameInstance bool // see [sibling.configures]
-	isCopy       bool // the edited file is the original of this one; mainConfig is never taken for a copy
+	// The following are set by [FindSiblings].
+	SameInstance bool // see [Sibling.configures]
+	isCopy       bool // the edited file is the original of this one; [MainConfig] is never taken for a copy
 }
 
-func siblingsOf(file string) (all []sibling) {
+func siblingsOf(file string) (all []Sibling) {
 	dir := filepath.Dir(file)
 	names, _ := fs.Glob(os.DirFS(dir), "*.y*ml") // the pattern is valid
 	for _, name := range names {
@@ -44,23 +39,23 @@ func siblingsOf(file string) (all []sibling) {
 	return all
 }
 
-func readSibling(path string) sibling {
-	s := sibling{path: path, text: filestate.Content(path)}
-	if cfg, err := config.Parse(s.text, s.path); err == nil {
-		s.cfg = cfg
-		s.files = sync.OnceValue(func() filestate.Set { return filestate.NewSet(sharedFiles(cfg)) })
+func readSibling(path string) Sibling {
+	s := Sibling{Path: path, text: filestate.Content(path)}
+	if cfg, err := config.Parse(s.text, s.Path); err == nil {
+		s.Config = cfg
+		s.files = sync.OnceValue(func() filestate.Set { return filestate.NewSet(SharedFiles(cfg)) })
 	}
 	return s
 }
 
 // configures reports whether s is for the same instance as cfg, as a backup or a draft is. Two instances
 // cannot share a control socket.
-func (s sibling) configures(cfg *config.Configuration) bool {
+func (s Sibling) configures(cfg *config.Configuration) bool {
 	if cfg.Admin.ControlSocket == "" {
 		return false
 	}
-	if s.cfg != nil {
-		return s.cfg.Admin.ControlSocket == cfg.Admin.ControlSocket
+	if s.Config != nil {
+		return s.Config.Admin.ControlSocket == cfg.Admin.ControlSocket
 	}
 	// The file may be in the middle of an edit.
 	text := s.text
@@ -72,24 +67,21 @@ func (s sibling) configures(cfg *config.Configuration) bool {
 	return matched
 }
 
-// uses reports whether s refers to a file in its directory.
-func (s sibling) uses(path string) bool {
-	if s.cfg != nil {
+// Uses reports whether s refers to a file in its directory.
+func (s Sibling) Uses(path string) bool {
+	if s.Config != nil {
 		return s.files().Contains(path)
 	}
 	// The file may be in the middle of an edit. A cluster's kubeconfig refers to its token.
-	name := strings.TrimPrefix(path, filepath.Dir(s.path))
+	name := strings.TrimPrefix(path, filepath.Dir(s.Path))
 	kubeconfig := strings.TrimSuffix(name, ".token") + ".kubeconfig"
 	return bytes.Contains(s.text, []byte(name)) || bytes.Contains(s.text, []byte(kubeconfig))
 }
 
-// mayHaveClient reports whether s has a client, or is an invalid file of the same instance.
-func (s sibling) mayHaveClient(name string) bool {
-	if s.cfg == nil {
-		return s.sameInstance
+// MayHaveClient reports whether s has a client, or is an invalid file of the same instance.
+func (s Sibling) MayHaveClient(name string) bool {
+	if s.Config == nil {
+		return s.SameInstance
 	}
-	return hasClient(s.cfg, name)
+	return slices.ContainsFunc(s.Config.Clients, func(c config.Client) bool { return c.Name == name })
 }
-
-// containsFile is for a single question. A loop needs its own [filestate.Set].
-func containsFile(paths []string, path string) bool { return filestate.NewSet(paths).Contains(path) }

@@ -1,8 +1,12 @@
 package history
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"slices"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // Absent is the [Version.Hash] of a file that does not exist.
@@ -99,4 +103,18 @@ func (l Log) Merge(sender Log) Log {
 		return l
 	}
 	return sender
+}
+
+// Hash returns the [Version.Hash] of a content: its SHA-256 in hex.
+func Hash(content []byte) string {
+	sum := sha256.Sum256(content)
+	return hex.EncodeToString(sum[:])
+}
+
+// HashOfFile returns the [Version.Hash] of a file.
+func HashOfFile(path string) string {
+	if !filestate.Exists(path) {
+		return Absent
+	}
+	return Hash(filestate.Content(path))
 }

@@ -2,6 +2,8 @@ package history
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -96,5 +98,18 @@ func TestTheRecordHasABound(t *testing.T) {
 		if name := fmt.Sprintf("present-%02d", n); saved.Versions.Files[name].Last() != r.Versions.Files[name].Last() {
 			t.Errorf("the present version of %s is forgotten", name)
 		}
+	}
+}
+
+func TestTheHashOfAMissingFileIsNotThatOfAnEmptyOne(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	if got := HashOfFile(path); got != Absent {
+		t.Errorf("missing: %q", got)
+	}
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := HashOfFile(path); got != "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855" {
+		t.Errorf("empty: %q", got)
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/text/message"
-	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // AddOptions say which host to add.
@@ -49,7 +49,7 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if o.Config, err = filepath.Abs(o.Config); err != nil {
 		return r, err
 	}
-	unlock, err := lockClusters(ctx, o.Config)
+	unlock, err := configdir.Lock(ctx, o.Config)
 	if err != nil {
 		return r, err
 	}
@@ -84,8 +84,8 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if !o.Replace && slices.ContainsFunc(b.Damaged, isNeededToJoin) {
 		return r, errors.New("no host was added: " + strings.Join(leftOut, "\n"))
 	}
-	siblings := findSiblings(ctx, o.Config, cfg)
-	if err := cmp.Or(b.checkContexts(cfg), b.checkStarts(), siblings.checkNotCopy("send it to another host")); err != nil {
+	siblings := configdir.FindSiblings(ctx, o.Config, cfg)
+	if err := cmp.Or(b.checkContexts(cfg), b.checkStarts(), siblings.CheckNotCopy("send it to another host")); err != nil {
 		return r, err
 	}
 	r.LeftOut = leftOut
@@ -107,24 +107,24 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, err
 	}
 	saved, _ := history.Read(b.ConfigDirectory) // addHistory warns
-	r.Warnings = append(r.Warnings, b.addHistory(files, siblings.running)...)
+	r.Warnings = append(r.Warnings, b.addHistory(files, siblings.Running)...)
 	encoded, err := b.encode()
 	if err == nil {
 		err = o.Print(encoded)
 	}
 	if err != nil {
-		saveRecord(b.ConfigDirectory, secretsOwner(o.Config, cfg), b.record(), saved) // if it fails, so has addHistory
+		saveRecord(b.ConfigDirectory, configdir.SecretsOwner(o.Config, cfg), b.record(), saved) // if it fails, so has addHistory
 		return r, errors.Join(err, undo())
 	}
 	return r, nil
 }
 
 // isNeededToJoin reports whether a new host cannot do without a file. One user's credential concerns only that user.
-func isNeededToJoin(name string) bool { return name != portsFile && !usercred.IsFile(name) }
+func isNeededToJoin(name string) bool { return name != configdir.PortsFile && !usercred.IsFile(name) }
 
 // readHostConfiguration is like readConfiguration, but fails if the configuration has no host file.
 func readHostConfiguration(path string) ([]byte, *config.Configuration, error) {
-	text, cfg, err := readConfiguration(path)
+	text, cfg, err := configdir.ReadConfig(path)
 	if err == nil && cfg.Host == nil {
 		err = fmt.Errorf("%s is for a single machine: prepare it for further hosts with kuberelay init --host=NAME%s, where NAME is this machine's",
 			path, dirFlag(path))
@@ -135,20 +135,10 @@ func readHostConfiguration(path string) ([]byte, *config.Configuration, error) {
 // dirFlag returns the flag that kuberelay init needs to find a configuration file, with a space before it.
 func dirFlag(file string) string {
 	dir := filepath.Dir(file)
-	if dir == packagedDirectory {
+	if dir == configdir.PackagedDirectory {
 		return ""
 	}
 	return " --dir=" + message.ShellWord(dir)
-}
-
-// readConfiguration reads a configuration file, but not its secrets, which may belong to another user.
-func readConfiguration(path string) ([]byte, *config.Configuration, error) {
-	text, err := strictyaml.ReadFile(path)
-	if err != nil {
-		return nil, nil, fmt.Errorf("cannot read the configuration: %w", err)
-	}
-	cfg, err := config.Parse(text, path)
-	return text, cfg, err
 }
 
 // earlierAddress returns the address with which the host was added before, or "" if it is new or was

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -64,13 +65,13 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err != nil {
 		return r, err
 	}
-	defer e.unlock()
-	dir := e.dir
-	old := e.old
-	r.Config = e.path
-	r.Original = e.siblings.original
+	defer e.finish()
+	dir := e.Path
+	old := e.Old
+	r.Config = e.ConfigPath
+	r.Original = e.Siblings.Original
 	r.Host = old.Host
-	r.Kubeconfig, r.Token = clusterFiles(dir, o.Name)
+	r.Kubeconfig, r.Token = configdir.ClusterFiles(dir, o.Name)
 	if o.Replace {
 		r.Configuration = old
 		err = r.replace(ctx, o, e)
@@ -92,7 +93,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 		return r, err
 	}
 	defer c.client.CloseIdleConnections()
-	d := e.disk
+	d := e.Change
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, d.Undo(), c.undo(context.WithoutCancel(ctx)))
@@ -128,7 +129,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 		return r, err
 	}
 	used.addListeners(r.Configuration)
-	contexts, warnings := e.siblings.localContexts(old, r.Configuration, o.ForClients)
+	contexts, warnings := localContexts(e.Siblings, old, r.Configuration, o.ForClients)
 	r.Warnings = append(r.Warnings, warnings...)
 	return r, d.Replace(slices.Concat(putFile(d, dir, used.file()), contexts, []filechange.Replacement{{Path: r.Config, Content: text}}))
 }

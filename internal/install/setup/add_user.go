@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -82,18 +83,18 @@ func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer e.unlock()
-	a := &addition{configEdit: e, options: o, client: findUser(e.old, o.Name)}
-	a.Config = e.path
-	a.Original = e.siblings.original
+	defer e.finish()
+	a := &addition{configEdit: e, options: o, client: findUser(e.Old, o.Name)}
+	a.Config = e.ConfigPath
+	a.Original = e.Siblings.Original
 	if err := a.chooseClient(); err != nil {
 		return nil, err
 	}
-	if path := filepath.Join(e.dir, clientKubeconfig); a.Unix && filestate.Exists(path) {
+	if path := filepath.Join(e.Path, configdir.ClientKubeconfig); a.Unix && filestate.Exists(path) {
 		a.ClientKubeconfig = path
 	}
 	if err := a.run(ctx); err != nil {
-		return nil, errors.Join(err, a.disk.Undo())
+		return nil, errors.Join(err, a.Change.Undo())
 	}
 	if a.client < 0 { // an earlier user may have had the name
 		a.Warnings = append(a.Warnings, e.recordStart(a.Client, a.start)...)
@@ -106,15 +107,15 @@ func (a *addition) chooseClient() error {
 	name := a.options.Name
 	a.Name = name
 	switch {
-	case a.options.Auth != "" && (a.client >= 0 || hasClient(a.old, name)):
+	case a.options.Auth != "" && (a.client >= 0 || hasClient(a.Old, name)):
 		// A further credential would have all of that client's grants.
 		return fmt.Errorf("the name %s is taken, and --auth is only for a new user. To add a cluster, leave out --auth and --write-kubeconfig; "+
 			"to replace a lost certificate or token, use kuberelay users reissue", name)
 	case a.options.Auth != "":
 		a.Client = name
-		return CheckCAKey(a.path, a.old)
+		return CheckCAKey(a.ConfigPath, a.Old)
 	case a.client >= 0:
-		c := &a.old.Clients[a.client]
+		c := &a.Old.Clients[a.client]
 		a.Name = userOf(c)
 		a.Client = c.Name
 		a.Unix = isUnixUser(c)
@@ -151,14 +152,14 @@ func (a *addition) run(ctx context.Context) error {
 		}
 	}
 	for _, f := range a.files {
-		if err := a.siblings.checkOverwrite(f.Path); err != nil {
+		if err := a.Siblings.CheckOverwrite(f.Path); err != nil {
 			return err
 		}
 	}
 	if !a.options.Replace || a.options.Policy != "" {
 		a.files = append(a.files, file)
 	}
-	return a.disk.ReplaceAfter(a.files, a.handOut)
+	return a.Change.ReplaceAfter(a.files, a.handOut)
 }
 
 // handOut comes after all checks, because the roles may be piped to kubectl apply.
@@ -179,10 +180,10 @@ func (a *addition) warn(format string, args ...any) {
 }
 
 func (a *addition) chooseCluster() error {
-	names := ClusterNames(a.old)
+	names := ClusterNames(a.Old)
 	a.Cluster = cmp.Or(a.options.Cluster, names[0])
 	i := slices.Index(names, a.Cluster)
-	switch h := a.old.Host; {
+	switch h := a.Old.Host; {
 	case h != nil && len(h.Directories) > 0:
 		return fmt.Errorf("this host joined with another directory than %s, which the configuration names: "+
 			"add users on one that has its files there", h.Directories[0].From)
@@ -191,7 +192,7 @@ func (a *addition) chooseCluster() error {
 	case i < 0:
 		return fmt.Errorf("--cluster: there is no cluster %q: the configuration has %s", a.Cluster, message.List(names))
 	}
-	a.cluster = &a.old.Clusters[i]
+	a.cluster = &a.Old.Clusters[i]
 	return nil
 }
 
@@ -204,7 +205,7 @@ func (a *addition) isOrdinary(g config.Grant) bool {
 func (a *addition) editGrant() error {
 	var grants []config.Grant
 	if a.client >= 0 {
-		grants = a.old.Clients[a.client].Grants
+		grants = a.Old.Clients[a.client].Grants
 	}
 	i := slices.IndexFunc(grants, a.isOrdinary)
 	switch {
@@ -214,7 +215,7 @@ func (a *addition) editGrant() error {
 		return a.addGrant()
 	}
 	a.Grant = grants[i]
-	a.File = storedFile(a.old, grants[i].Credential)
+	a.File = storedFile(a.Old, grants[i].Credential)
 	switch {
 	case a.File == "":
 		return fmt.Errorf("%s is already a user of the cluster %s, without a stored credential: "+
@@ -234,7 +235,7 @@ func (a *addition) addGrant() error {
 	if a.options.CredentialFrom != "" {
 		a.Credential = usercred.Name(a.Cluster, a.Client)
 		a.Policy = cmp.Or(a.options.Policy, everything)
-		a.File = filepath.Join(a.dir, usercred.File(a.Cluster, a.Client))
+		a.File = filepath.Join(a.Path, usercred.File(a.Cluster, a.Client))
 		a.Root.List("credentials").Add(fmt.Sprintf("{name: %q, kubeconfig: {path: %q}}", a.Credential, a.File))
 	} else {
 		if err := a.chooseImpersonation(); err != nil {
@@ -252,7 +253,7 @@ func (a *addition) addGrant() error {
 		clients.AddNode(client)
 	}
 	if a.client < 0 && a.Unix {
-		a.Warnings = append(a.Warnings, approverWarnings(a.old, a.Name)...)
+		a.Warnings = append(a.Warnings, approverWarnings(a.Old, a.Name)...)
 	}
 	return a.ensurePolicy(a.Policy)
 }
@@ -267,7 +268,7 @@ func (a *addition) newMatch() string {
 		return fmt.Sprintf("match: [{tokenSHA256: %q}]", a.options.TokenSHA256)
 	}
 	match := fmt.Sprintf("{unixUser: %q}", a.Name)
-	if a.old.Host != nil {
+	if a.Old.Host != nil {
 		match += ", " + certificate
 	}
 	// Without fallThrough, the client would hide the other clusters of the user's groups.
@@ -279,17 +280,17 @@ func (a *addition) newMatch() string {
 func (a *addition) chooseImpersonation() error {
 	var credentials, policies []string
 	onlyPrograms := true
-	for i := range a.old.Clients {
-		for _, g := range a.old.Clients[i].Grants {
+	for i := range a.Old.Clients {
+		for _, g := range a.Old.Clients[i].Grants {
 			if a.isOrdinary(g) && g.Impersonate.User != "" {
 				credentials = append(credentials, g.Credential)
 				policies = append(policies, g.Policy)
-				onlyPrograms = onlyPrograms && isProgram(&a.old.Clients[i])
+				onlyPrograms = onlyPrograms && isProgram(&a.Old.Clients[i])
 			}
 		}
 	}
-	_, token := clusterFiles(a.dir, a.Cluster)
-	switch own := credentialOf(a.old, a.Cluster); {
+	_, token := configdir.ClusterFiles(a.Path, a.Cluster)
+	switch own := credentialOf(a.Old, a.Cluster); {
 	case own != nil && own.TokenFile == token:
 		a.Credential = own.Name
 	case len(credentials) == 0:
@@ -297,7 +298,7 @@ func (a *addition) chooseImpersonation() error {
 			"so each user needs their own: add --credential-from=KUBECONFIG", a.Cluster)
 	case len(slices.Compact(credentials)) > 1:
 		return fmt.Errorf("several credentials impersonate users at the cluster %s: "+
-			"add the client to %s yourself, or use --credential-from", a.Cluster, a.path)
+			"add the client to %s yourself, or use --credential-from", a.Cluster, a.ConfigPath)
 	default:
 		a.Credential = credentials[0]
 	}
@@ -311,7 +312,7 @@ func (a *addition) chooseImpersonation() error {
 // choosePolicy gives the user the policy that all others have, or else read-only. A policy that only programs have was
 // not chosen for people.
 func (a *addition) choosePolicy(others []string, onlyPrograms bool) error {
-	program := a.options.Auth == AuthToken || a.client >= 0 && isProgram(&a.old.Clients[a.client])
+	program := a.options.Auth == AuthToken || a.client >= 0 && isProgram(&a.Old.Clients[a.client])
 	switch {
 	case a.options.Policy != "":
 		a.Policy = a.options.Policy
@@ -337,7 +338,7 @@ func isProgram(c *config.Client) bool {
 func (a *addition) checkAccount() error {
 	issuers := identify.NewIssuers(nil)
 	defer issuers.Close()
-	d, err := identify.NewDirectory(a.Configuration.Identities(), identify.Options{Issuers: a.old.Issuers, OIDC: issuers})
+	d, err := identify.NewDirectory(a.Configuration.Identities(), identify.Options{Issuers: a.Old.Issuers, OIDC: issuers})
 	if err != nil {
 		return a.invalid(err)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 )
 
 func TestAddingAUserWarnsOnlyAboutThatUsersAccount(t *testing.T) {
@@ -13,7 +14,7 @@ func TestAddingAUserWarnsOnlyAboutThatUsersAccount(t *testing.T) {
 		{Name: "a", Match: []identify.Match{{UnixUser: "no-such-user"}}},
 		{Name: "b", Match: []identify.Match{{UnixUser: "no-such-user-2"}}},
 	}}
-	a := addition{configEdit: &configEdit{old: cfg},
+	a := addition{configEdit: &configEdit{Dir: &configdir.Dir{Old: cfg}},
 		Configuration: cfg,
 		Name:          "no-such-user",
 		Unix:          true}

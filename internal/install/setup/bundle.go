@@ -2,8 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -83,13 +81,8 @@ type bundleFile struct {
 
 func (b *bundle) encode() ([]byte, error) {
 	content, err := json.Marshal(b)
-	headers := map[string]string{"Version": strconv.Itoa(bundleVersion), "SHA256": checksum(content)}
+	headers := map[string]string{"Version": strconv.Itoa(bundleVersion), "SHA256": history.Hash(content)}
 	return pem.EncodeToMemory(&pem.Block{Type: bundleType, Headers: headers, Bytes: content}), err
-}
-
-func checksum(content []byte) string {
-	sum := sha256.Sum256(content)
-	return hex.EncodeToString(sum[:])
 }
 
 var errDamaged = errors.New("the bundle is incomplete or was altered: copy it again, or write a new one with kuberelay hosts add --replace")
@@ -116,7 +109,7 @@ func readBundle(r io.Reader) (*bundle, error) {
 			version, bundleVersion)
 	}
 	b := new(bundle)
-	intact := err == nil && version >= 1 && block.Headers["SHA256"] == checksum(block.Bytes)
+	intact := err == nil && version >= 1 && block.Headers["SHA256"] == history.Hash(block.Bytes)
 	if !intact || json.Unmarshal(block.Bytes, b) != nil || !b.confined() {
 		return nil, errDamaged
 	}

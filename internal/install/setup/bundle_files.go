@@ -10,9 +10,12 @@ import (
 	"slices"
 	"sync"
 
+	"k8s.io/client-go/tools/clientcmd"
+
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
@@ -51,7 +54,7 @@ func (f hostFiles) collectBundle(a *authority.Authority, h *config.Host, peers [
 // checkStarts returns an error if the bundle lacks the record of starting clusters, because that is damaged. A receiver
 // of v0.15.0 would delete its good copy.
 func (b *bundle) checkStarts() error {
-	if !slices.Contains(b.Damaged, startsFile) {
+	if !slices.Contains(b.Damaged, configdir.StartsFile) {
 		return nil
 	}
 	_, err := readStarts(b.ConfigDirectory)
@@ -86,28 +89,28 @@ func (b *bundle) has(path string) bool {
 // addCertificates issues the new host's certificates. If this host's certificate is from an external CA,
 // its paths go into b.Needs, for the operator to provide.
 func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authority, h *config.Host) error {
-	for _, c := range hostCertificates(cfg) {
-		if b.has(c.certFile) {
+	for _, c := range configdir.HostCertificates(cfg) {
+		if b.has(c.CertFile) {
 			continue
 		}
-		certName, certInside := b.name(c.certFile)
-		keyName, keyInside := b.name(c.keyFile)
-		ours := certInside && keyInside && certName != keyName && !b.has(c.keyFile)
+		certName, certInside := b.name(c.CertFile)
+		keyName, keyInside := b.name(c.KeyFile)
+		ours := certInside && keyInside && certName != keyName && !b.has(c.KeyFile)
 		if ours {
-			chain, err := authority.ReadChain(c.certFile)
+			chain, err := authority.ReadChain(c.CertFile)
 			if err != nil {
-				return fmt.Errorf("%s: %w", c.certFile, err)
+				return fmt.Errorf("%s: %w", c.CertFile, err)
 			}
 			ours = a.Issued(chain[0])
-			if !ours && !c.relay {
+			if !ours && !c.Relay {
 				ours = authority.SelfSigned(chain[0])
 			}
 		}
 		if !ours {
-			b.Needs = append(b.Needs, slices.Compact([]string{c.certFile, c.keyFile})...)
+			b.Needs = append(b.Needs, slices.Compact([]string{c.CertFile, c.KeyFile})...)
 			continue
 		}
-		pair, err := c.issue(a, h)
+		pair, err := c.Issue(a, h)
 		if err != nil {
 			return err
 		}
@@ -125,15 +128,15 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d d
 		hasKey = func(content []byte) bool { return bytes.Contains(content, keyLine) }
 	}
 	added := map[string]bool{"": true}
-	withKeys := verbatimFiles(cfg)
-	for _, c := range hostCertificates(cfg) {
-		added[c.certFile] = b.has(c.certFile)
-		added[c.keyFile] = b.has(c.keyFile)
-		withKeys = append(withKeys, c.keyFile)
+	withKeys := configdir.VerbatimFiles(cfg)
+	for _, c := range configdir.HostCertificates(cfg) {
+		added[c.CertFile] = b.has(c.CertFile)
+		added[c.KeyFile] = b.has(c.KeyFile)
+		withKeys = append(withKeys, c.KeyFile)
 	}
 	needsKey := filestate.NewSet(withKeys)
 	unsendable := d.unsendable(b.ConfigDirectory, cfg)
-	for _, path := range bundledPaths(b.ConfigDirectory, cfg) {
+	for _, path := range configdir.BundledPaths(b.ConfigDirectory, cfg) {
 		name, inside := b.name(path)
 		if added[path] {
 			continue
@@ -155,7 +158,7 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d d
 			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
 		}
 		if pemcert.HasKey(content) && !needsKey.Contains(path) {
-			if containsFile(clusterCAFiles(cfg), path) {
+			if containsFile(configdir.ClusterCAFiles(cfg), path) {
 				return fmt.Errorf("%s is a cluster's CA file, and also contains a private key, which the new host must not get: "+
 					"remove the key from that file, here and on all other hosts", path)
 			}
@@ -172,7 +175,7 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d d
 // leaveOut lists a damaged file. A receiver has to have its own copy, unless it can serve without that file.
 func (b *bundle) leaveOut(name string) {
 	b.Damaged = append(b.Damaged, name)
-	if name != portsFile && name != startsFile {
+	if name != configdir.PortsFile && name != configdir.StartsFile {
 		b.Needs = append(b.Needs, filepath.Join(b.ConfigDirectory, name))
 	}
 }
@@ -216,3 +219,20 @@ func (b *bundle) contentWarnings() (all []string) {
 	}
 	return all
 }
+
+// embedsCAKey reports whether text is a kubeconfig with a private key in a certificate-authority-data field.
+func embedsCAKey(text []byte) bool {
+	k, err := clientcmd.Load(text)
+	if err != nil {
+		return false
+	}
+	for _, cluster := range k.Clusters {
+		if pemcert.HasKey(cluster.CertificateAuthorityData) {
+			return true
+		}
+	}
+	return false
+}
+
+// containsFile is for a single question. A loop needs its own [filestate.Set].
+func containsFile(paths []string, path string) bool { return filestate.NewSet(paths).Contains(path) }

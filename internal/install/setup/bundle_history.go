@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 )
@@ -21,17 +22,17 @@ import (
 // and what a receiver protects by itself: the host's certificates, and the lifetime of a cluster's token. It also
 // leaves out the peers, or a host that has missed only the join of another could not take over.
 func (b *bundle) digest(cfg *config.Configuration) string {
-	tokens := clusterTokens(b.ConfigDirectory, cfg)
-	routine := routineFiles(b.ConfigDirectory, cfg)
+	tokens := configdir.ClusterTokens(b.ConfigDirectory, cfg)
+	routine := configdir.RoutineFiles(b.ConfigDirectory, cfg)
 	sum := sha256.New()
-	fmt.Fprintln(sum, checksum(b.Config.Content))
+	fmt.Fprintln(sum, history.Hash(b.Config.Content))
 	for _, f := range slices.SortedFunc(slices.Values(b.Files), func(a, b bundleFile) int { return cmp.Compare(a.Name, b.Name) }) {
 		path := filepath.Join(b.ConfigDirectory, f.Name)
 		if tokens[path] {
 			f.Content = withoutLifetime(f.Content)
 		}
 		if tokens[path] || !routine[path] {
-			fmt.Fprintln(sum, checksum(f.Content), f.Name)
+			fmt.Fprintln(sum, history.Hash(f.Content), f.Name)
 		}
 	}
 	return fmt.Sprintf("%x", sum.Sum(nil))
@@ -78,7 +79,7 @@ func (b *bundle) addHistory(f hostFiles, running *admin.ConfigStatus) (warnings 
 	notes := newVersionNotes(saved, b.ConfigDirectory, b.Config.Name, loadedVersions(running, f.path))
 	b.noteVersions(notes, f.cfg)
 	next := notes.record(saved.Position).WithHistory(history.State{Digest: digest, Position: saved.Position}.Next())
-	if warnings = saveRecord(b.ConfigDirectory, secretsOwner(f.path, f.cfg), saved, next); warnings != nil {
+	if warnings = saveRecord(b.ConfigDirectory, configdir.SecretsOwner(f.path, f.cfg), saved, next); warnings != nil {
 		next = history.Record{Position: saved.Position, Versions: unsavedVersions(saved.Versions, next.Versions)}
 	}
 	b.Sender = &history.State{Digest: digest, History: next.History}
@@ -128,7 +129,7 @@ func (b *bundle) firstRecord(dir string) history.Record {
 	}
 	first.Versions = first.Versions.Clone()
 	for name, l := range first.Versions.Files {
-		first.Versions.Files[name] = l.As(hashOfFile(filepath.Join(dir, name)))
+		first.Versions.Files[name] = l.As(history.HashOfFile(filepath.Join(dir, name)))
 	}
 	return first
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -31,7 +32,7 @@ func newVersionNotes(saved history.Record, dir, name string, loaded []admin.File
 		n.loaded = v.LoadedAt
 		if v.KeyFile == "" {
 			n.note(n.Files, name, v.FileHash)
-		} else if isInside(dir, v.KeyFile) {
+		} else if configdir.IsInside(dir, v.KeyFile) {
 			key, _ := filepath.Rel(dir, v.KeyFile) // it is inside
 			n.note(n.Files, key, v.FileHash)
 		}
@@ -53,37 +54,29 @@ func (n versionNotes) note(logs history.Logs, name, hash string) {
 }
 
 func (n versionNotes) noteHosts(own *config.Host) {
-	present := map[string]string{own.Name: checksum([]byte(own.Address))}
+	present := map[string]string{own.Name: history.Hash([]byte(own.Address))}
 	for _, p := range own.Peers {
-		present[p.Name] = checksum([]byte(p.Address))
+		present[p.Name] = history.Hash([]byte(p.Address))
 	}
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(present)), maps.Keys(n.Hosts)) {
 		n.note(n.Hosts, name, present[name])
 	}
 }
 
-// hashOfFile returns the [history.Version.Hash] of a file.
-func hashOfFile(path string) string {
-	if !filestate.Exists(path) {
-		return history.Absent
-	}
-	return checksum(filestate.Content(path))
-}
-
 // noteVersions notes the versions of the bundle's files and hosts.
 func (b *bundle) noteVersions(n versionNotes, cfg *config.Configuration) {
-	n.note(n.Files, b.Config.Name, checksum(b.Config.Content))
-	routine := routineFiles(b.ConfigDirectory, cfg)
-	renewable := renewableFiles(b.ConfigDirectory, cfg)
+	n.note(n.Files, b.Config.Name, history.Hash(b.Config.Content))
+	routine := configdir.RoutineFiles(b.ConfigDirectory, cfg)
+	renewable := configdir.RenewableFiles(b.ConfigDirectory, cfg)
 	for _, f := range b.Files {
 		switch path := filepath.Join(b.ConfigDirectory, f.Name); {
 		case routine[path]:
 			delete(n.Files, f.Name)
 		case renewable[path] != nil:
-			n.Files[f.Name] = history.Log{}.As(checksum(f.Content))
+			n.Files[f.Name] = history.Log{}.As(history.Hash(f.Content))
 		default:
 			// A bundle can have a file in another form: see [withKeptContext].
-			n.note(n.Files, f.Name, hashOfFile(path))
+			n.note(n.Files, f.Name, history.HashOfFile(path))
 		}
 	}
 	for name, l := range n.Files {
@@ -92,7 +85,7 @@ func (b *bundle) noteVersions(n versionNotes, cfg *config.Configuration) {
 		}
 	}
 	n.noteHosts(cfg.Host)
-	n.Hosts[b.Name] = n.Hosts[b.Name].With(checksum([]byte(b.Address)))
+	n.Hosts[b.Name] = n.Hosts[b.Name].With(history.Hash([]byte(b.Address)))
 }
 
 // unsavedVersions returns what a sender sends in place of the noted versions, if it cannot save them. Receivers that
@@ -117,16 +110,16 @@ func loadedVersions(running *admin.ConfigStatus, configPath string) []admin.File
 
 // noteReplaced records the version of the configuration file that a command has replaced: see [newVersionNotes].
 func (e *configEdit) noteReplaced() {
-	old := checksum(e.oldText)
-	if hashOfFile(e.path) == old {
+	old := history.Hash(e.OldText)
+	if history.HashOfFile(e.ConfigPath) == old {
 		return
 	}
-	name := filepath.Base(e.path)
-	saved, _ := history.Read(e.dir) // an update warns of it
+	name := filepath.Base(e.ConfigPath)
+	saved, _ := history.Read(e.Path) // an update warns of it
 	if saved.Versions == nil || saved.Versions.Files[name] == nil {
 		return
 	}
-	n := newVersionNotes(saved, e.dir, name, loadedVersions(e.siblings.running, e.path))
+	n := newVersionNotes(saved, e.Path, name, loadedVersions(e.Siblings.Running, e.ConfigPath))
 	n.note(n.Files, name, old)
-	_ = saveRecord(e.dir, e.disk.Owner, saved, n.record(saved.Position)) // at worst, another host keeps its file, and says so
+	_ = saveRecord(e.Path, e.Change.Owner, saved, n.record(saved.Position)) // at worst, another host keeps its file, and says so
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -63,10 +64,10 @@ func TestARemovedClusterLeavesOnlyTheRecordOfItsPorts(t *testing.T) {
 		wantText(t, takeBundle(t, f.Config, h, true).Changes, "staging.token is deleted")
 	}
 	for _, file := range []string{f.Config, second.Config, copied.Config} {
-		wantText(t, string(must(os.ReadFile(beside(file, portsFile)))), "staging")
+		wantText(t, string(must(os.ReadFile(beside(file, configdir.PortsFile)))), "staging")
 		for path, content := range filesIn(t, filepath.Dir(file)) {
 			name := filepath.Base(path)
-			if strings.Contains(name+content, "staging") && !slices.Contains([]string{portsFile, history.File, "config.yaml.before"}, name) {
+			if strings.Contains(name+content, "staging") && !slices.Contains([]string{configdir.PortsFile, history.File, "config.yaml.before"}, name) {
 				t.Errorf("%s is left with:\n%s", path, content)
 			}
 		}
@@ -84,7 +85,7 @@ func TestNoClusterGetsThePortOfAnother(t *testing.T) {
 			}
 			write(t, f.Config, before)
 			if strings.HasSuffix(how, "release") {
-				os.Remove(beside(f.Config, portsFile))
+				os.Remove(beside(f.Config, configdir.PortsFile))
 				edit(t, f.first.ClientKubeconfig, "server: staging", fmt.Sprint("server: https://127.0.0.1:", port))
 			}
 			f.Name, f.Port = "prod-eu", port
@@ -160,7 +161,7 @@ func TestARemovalOrReplacementThatIsRefusedChangesNothing(t *testing.T) {
 			edit(t, f.Config, `credential: "prod"`, "credential: minted")
 			edit(t, f.Config, "\npolicies:", "- {name: minted, serviceAccountToken: {credential: staging, cluster: staging, namespace: n, serviceAccount: a}}\npolicies:")
 		}},
-		"restore the file":                   {false, func(f *furtherCluster) { write(t, beside(f.Config, portsFile), "{") }},
+		"restore the file":                   {false, func(f *furtherCluster) { write(t, beside(f.Config, configdir.PortsFile), "{") }},
 		"config.yaml.renewed":                {false, func(f *furtherCluster) { os.MkdirAll(f.Config+".renewed/in the way", 0o700) }},
 		"leave out --replace":                {true, func(f *furtherCluster) { f.Name = "dev" }},
 		"already served as the cluster prod": {true, func(f *furtherCluster) { f.staging.admin = f.prod.admin }},

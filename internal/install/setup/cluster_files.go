@@ -4,21 +4,16 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
-
-// clusterFiles returns the paths that kuberelay init and clusters add choose for a cluster's files.
-func clusterFiles(dir, name string) (kubeconfig, token string) {
-	return filepath.Join(dir, name+".kubeconfig"), filepath.Join(dir, name+".token")
-}
 
 // generatedServer returns the server entry of a kubeconfig that kuberelay init or clusters add generated
 // for the given token file. It returns nil for any other kubeconfig.
@@ -28,30 +23,6 @@ func generatedServer(kubeconfig, name, token string) *api.Cluster {
 		return nil
 	}
 	return k.Clusters[name]
-}
-
-// entryName returns the name of a cluster's entries in a generated kubeconfig. That is still the file's name after the
-// cluster was renamed in the configuration.
-func entryName(c *config.Cluster) string {
-	original := strings.TrimSuffix(filepath.Base(c.Kubeconfig.Path), ".kubeconfig")
-	k, err := kubeconfigfile.Load(c.Kubeconfig.Path)
-	if err == nil && len(k.Clusters) == 1 && k.Clusters[original] != nil {
-		return original
-	}
-	return c.Name
-}
-
-// healthTokenFile returns the token file in a cluster's kubeconfig; "" unless kuberelay has generated that.
-func healthTokenFile(c *config.Cluster) string {
-	name := entryName(c)
-	k, err := kubeconfigfile.Load(c.Kubeconfig.Path)
-	if err != nil || k.Clusters[name] == nil || k.AuthInfos[name] == nil {
-		return ""
-	}
-	if path := k.AuthInfos[name].TokenFile; filepath.IsAbs(path) {
-		return path
-	}
-	return ""
 }
 
 // Account names a service account.
@@ -68,14 +39,14 @@ func accountIn(path string) *Account {
 
 // deleteUnused deletes the kubeconfigs and tokens that kuberelay has written for clusters and users
 // that are gone from a configuration file. It keeps the operator's own files, and warns of secrets in them.
-func (s *siblings) deleteUnused(old, next *config.Configuration, mayDelete func(path string) bool) (Deletion, []string) {
-	dir := filepath.Dir(s.file)
-	named := sharedFiles(next)
+func deleteUnused(s *configdir.Siblings, old, next *config.Configuration, mayDelete func(path string) bool) (configdir.Deletion, []string) {
+	dir := filepath.Dir(s.File)
+	named := configdir.SharedFiles(next)
 	unused := unusedUserCredentials(dir, named)
 	namedFiles := filestate.NewSet(named)
 	used, _ := readUsedPorts(dir, old) // it also has the clusters that an earlier edit has removed
 	for _, name := range slices.AppendSeq(ClusterNames(old), maps.Values(used)) {
-		kubeconfig, token := clusterFiles(dir, name)
+		kubeconfig, token := configdir.ClusterFiles(dir, name)
 		written := generatedServer(kubeconfig, name, token) != nil || kubecred.LoadForHealthChecks(kubeconfig) != nil
 		if filepath.Dir(token) != dir || !written {
 			continue
@@ -86,13 +57,13 @@ func (s *siblings) deleteUnused(old, next *config.Configuration, mayDelete func(
 			}
 		}
 	}
-	deletion, warnings := s.deleteFiles(old, unused, mayDelete)
+	deletion, warnings := s.DeleteFiles(old, unused, mayDelete)
 	accountedFor := filestate.NewSet(slices.Concat(named, unused, next.SecretFiles()))
 	for _, path := range old.SecretFiles() {
 		if !filestate.Exists(path) || accountedFor.Contains(path) {
 			continue
 		}
-		if s.find(func(other sibling) bool { return other.uses(path) }) == nil {
+		if s.Find(func(other configdir.Sibling) bool { return other.Uses(path) }) == nil {
 			warnings = append(warnings, path+" is no longer used, and may contain a secret: delete it unless you need it")
 		}
 	}

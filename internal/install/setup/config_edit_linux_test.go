@@ -16,7 +16,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
 )
 
@@ -52,10 +54,10 @@ func TestCommandsExcludeEachOtherWhileTheCAKeyChanges(t *testing.T) {
 		os.Remove(key)
 		write(t, key, change)
 		if second, err := editConfig(failFast, file); err == nil {
-			second.unlock()
+			second.finish()
 			t.Errorf("a second command runs once the key is %s", change)
 		}
-		first.unlock()
+		first.finish()
 	}
 }
 
@@ -63,12 +65,12 @@ func TestCommandsExcludeEachOtherWhileTheCAKeyChanges(t *testing.T) {
 func TestAReplacedConfigurationHasItsAuthorAtOnce(t *testing.T) {
 	_, file := earlierInstallation(t)
 	e := must(editConfig(t.Context(), file))
-	defer e.unlock()
-	text := []byte(string(e.oldText) + "# edited\n")
-	if err := e.disk.Replace([]filechange.Replacement{{Path: file, Content: text}}); err != nil {
+	defer e.finish()
+	text := []byte(string(e.OldText) + "# edited\n")
+	if err := e.Change.Replace([]filechange.Replacement{{Path: file, Content: text}}); err != nil {
 		t.Fatal(err)
 	}
-	if edits := operator.Edits(file, checksum(e.oldText), checksum(text)); len(edits) != 1 || edits[0].UID == nil {
+	if edits := operator.Edits(file, history.Hash(e.OldText), history.Hash(text)); len(edits) != 1 || edits[0].UID == nil {
 		t.Errorf("got %+v", edits)
 	}
 }
@@ -83,7 +85,7 @@ func TestAddingAHostReadsTheCAAfterItHasWaited(t *testing.T) {
 		}()
 		synctest.Wait()
 		os.Remove(first.AuthorityKey)
-		other.unlock()
+		other.finish()
 		if err := <-added; !errors.Is(err, authority.ErrNoKey) {
 			t.Errorf("the former CA was used: %v", err)
 		}
@@ -160,8 +162,8 @@ func TestCommandsExcludeEachOtherThroughASymlink(t *testing.T) {
 	if err := os.Symlink(file, link); err != nil {
 		t.Fatal(err)
 	}
-	defer must(editConfig(failFast, file)).unlock()
-	if _, err := editConfig(failFast, link); !errors.Is(err, errBusy) {
+	defer must(editConfig(failFast, file)).finish()
+	if _, err := editConfig(failFast, link); !errors.Is(err, configdir.ErrBusy) {
 		t.Errorf("a second command gets %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
@@ -19,10 +20,10 @@ import (
 // clusters, and deletes those of removed clusters. It returns no file if nothing changes, or if that
 // kubeconfig does not exist, as in an installation set up without kuberelay init. current-context is kept
 // even if its context is deleted, so that the user's next command cannot go to the wrong cluster.
-func (s *siblings) localContexts(
+func localContexts(s *configdir.Siblings,
 	old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
 ) (files []filechange.Replacement, warnings []string) {
-	path := filepath.Join(filepath.Dir(s.file), clientKubeconfig)
+	path := filepath.Join(filepath.Dir(s.File), configdir.ClientKubeconfig)
 	k, err := kubeconfigfile.Load(path)
 	if err != nil {
 		return nil, nil
@@ -33,7 +34,7 @@ func (s *siblings) localContexts(
 	for _, name := range slices.Concat(oldNames, newNames) {
 		// A new cluster may have the name of one that was removed by hand, whose context has another port.
 		addedOrRemoved := slices.Contains(oldNames, name) != slices.Contains(newNames, name)
-		if addedOrRemoved && !s.needEntry(k, name, old) {
+		if addedOrRemoved && !needEntry(s, k, name, old) {
 			delete(k.Clusters, name)
 			maps.DeleteFunc(k.Contexts, func(_ string, c *api.Context) bool { return c.Cluster == name })
 		}
@@ -53,7 +54,7 @@ func (s *siblings) localContexts(
 
 // needEntry reports whether a cluster entry of k leads to a cluster of that name in another instance, or in
 // the original of own.
-func (s *siblings) needEntry(k *api.Config, name string, own *config.Configuration) bool {
+func needEntry(s *configdir.Siblings, k *api.Config, name string, own *config.Configuration) bool {
 	if k.Clusters[name] == nil {
 		return false
 	}
@@ -62,16 +63,16 @@ func (s *siblings) needEntry(k *api.Config, name string, own *config.Configurati
 		port, _ = portOf(server.Host)
 	}
 	isOwnPort := ports(own)[port] != ""
-	needs := func(other sibling) bool {
-		if other.cfg == nil { // it may be the original, in the middle of an edit
-			return other.sameInstance
+	needs := func(other configdir.Sibling) bool {
+		if other.Config == nil { // it may be the original, in the middle of an edit
+			return other.SameInstance
 		}
-		if isOwnPort && ports(other.cfg)[port] == "" {
+		if isOwnPort && ports(other.Config)[port] == "" {
 			return false
 		}
-		return slices.Contains(ClusterNames(other.cfg), name)
+		return slices.Contains(ClusterNames(other.Config), name)
 	}
-	return s.find(needs) != nil
+	return s.Find(needs) != nil
 }
 
 // addContexts copies into k the contexts of another kubeconfig that k lacks.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -30,11 +31,11 @@ func createCA(d *filechange.Change, dir string) (*authority.Authority, error) {
 }
 
 // createCertificate issues a host's certificate, and writes it and its key.
-func createCertificate(d *filechange.Change, c certificate, a *authority.Authority, h *config.Host) {
-	pair, err := c.issue(a, h)
+func createCertificate(d *filechange.Change, c configdir.Certificate, a *authority.Authority, h *config.Host) {
+	pair, err := c.Issue(a, h)
 	d.Fail(err)
-	d.Public(c.certFile, pair.Certificate)
-	d.Secret(c.keyFile, pair.Key)
+	d.Public(c.CertFile, pair.Certificate)
+	d.Secret(c.KeyFile, pair.Key)
 }
 
 // installFile creates a bundle's file in a directory.

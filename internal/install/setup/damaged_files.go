@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
@@ -37,19 +38,19 @@ type damage map[string]error
 func findDamage(configPath string, cfg *config.Configuration) damage {
 	d := damage{}
 	dir := filepath.Dir(configPath)
-	for _, path := range verbatimFiles(cfg) {
+	for _, path := range configdir.VerbatimFiles(cfg) {
 		d.add(checkNotEmpty(path), path)
 	}
-	for _, path := range slices.Concat(caFiles(cfg), clusterCAFiles(cfg)) {
+	for _, path := range slices.Concat(configdir.CAFiles(cfg), configdir.ClusterCAFiles(cfg)) {
 		d.add(checkNotEmpty(path), path)
 		if text := filestate.Content(path); text != nil && len(pemcert.Parse(textfile.Clean(text))) == 0 {
 			d.add(errors.New("it has no certificate"), path)
 		}
 	}
 	_, err := readStarts(dir)
-	d.add(err, filepath.Join(dir, startsFile))
+	d.add(err, filepath.Join(dir, configdir.StartsFile))
 	_, err = readUsedPorts(dir, cfg)
-	d.add(err, filepath.Join(dir, portsFile))
+	d.add(err, filepath.Join(dir, configdir.PortsFile))
 	for i := range cfg.Listeners {
 		d.checkRevocations(cfg.Listeners[i].TLS)
 	}
@@ -57,7 +58,7 @@ func findDamage(configPath string, cfg *config.Configuration) damage {
 		d.checkSecrets(cfg)
 		return nil
 	})
-	maps.DeleteFunc(d, func(path string, _ error) bool { return !isInside(dir, path) }) // each host has its own copy
+	maps.DeleteFunc(d, func(path string, _ error) bool { return !configdir.IsInside(dir, path) }) // each host has its own copy
 	return d
 }
 
@@ -123,7 +124,7 @@ func (d damage) checkSecrets(cfg *config.Configuration) {
 
 // addOfCredential records why a credential cannot be opened, unless one file's damage or permissions explain that.
 func (d damage) addOfCredential(problem error, c auth.CredentialConfig) {
-	cas, files := filesOfCredential(c)
+	cas, files := configdir.FilesOfCredential(c)
 	unreadable := func(path string) bool { return fileperm.ReadableSecret(path) != nil }
 	if d.hasAny(cas) || d.hasAny(files) || slices.ContainsFunc(c.Files(), unreadable) {
 		return
@@ -152,12 +153,12 @@ func (d damage) unsendable(dir string, cfg *config.Configuration) map[string]boo
 		}
 	}
 	for _, c := range cfg.Credentials {
-		_, files := filesOfCredential(c)
+		_, files := configdir.FilesOfCredential(c)
 		addAll(files...)
 	}
 	for i := range cfg.Clusters {
-		_, files := filesOfCredential(auth.CredentialConfig{Kubeconfig: &cfg.Clusters[i].Kubeconfig})
-		if _, token := clusterFiles(dir, entryName(&cfg.Clusters[i])); isCredentialsToken(cfg, token) {
+		_, files := configdir.FilesOfCredential(auth.CredentialConfig{Kubeconfig: &cfg.Clusters[i].Kubeconfig})
+		if _, token := configdir.ClusterFiles(dir, configdir.EntryName(&cfg.Clusters[i])); isCredentialsToken(cfg, token) {
 			files = append(files, token)
 		}
 		addAll(files...)

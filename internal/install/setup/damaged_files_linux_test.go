@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -26,11 +28,11 @@ func TestATokenThatTheClusterRefusesStopsNoUpdate(t *testing.T) {
 }
 
 func TestDamageIsLeftOutAndRepaired(t *testing.T) {
-	for _, name := range []string{davesFile, "prod.kubeconfig", "gossip.key", "issuer.crt", portsFile, startsFile} {
+	for _, name := range []string{davesFile, "prod.kubeconfig", "gossip.key", "issuer.crt", configdir.PortsFile, configdir.StartsFile} {
 		t.Run(name, func(t *testing.T) {
 			in := newInstallation(t)
 			in.addUser(bastion1, "ci")
-			write(t, in.path(bastion1, portsFile), `{"8002": "staging"}`)
+			write(t, in.path(bastion1, configdir.PortsFile), `{"8002": "staging"}`)
 			write(t, in.path(bastion1, "issuer.crt"), string(pki.NewAuthority("issuer").PEM))
 			edit(t, in.config, "\npolicies:", "\nissuers: [{name: i, url: https://i.example.org, audience: k, caFile: "+
 				in.path(bastion1, "issuer.crt")+"}]\npolicies:")
@@ -90,9 +92,9 @@ func TestAHostJoinsWithoutOneUsersDamagedCredential(t *testing.T) {
 
 func TestAHostOfV015GetsNoBundleThatDeletesItsStartingClusters(t *testing.T) {
 	in := newInstallation(t)
-	write(t, in.path(bastion1, startsFile), "{")
-	running := loneProcess(hashOfFile(in.on(bastion1))).status()
-	if _, err := (Sender{in.config}).Bundle(t.Context(), running, hostupdate.Receiver{Name: bastion2}); !mentions(err, startsFile) {
+	write(t, in.path(bastion1, configdir.StartsFile), "{")
+	running := loneProcess(history.HashOfFile(in.on(bastion1))).status()
+	if _, err := (Sender{in.config}).Bundle(t.Context(), running, hostupdate.Receiver{Name: bastion2}); !mentions(err, configdir.StartsFile) {
 		t.Error(err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
@@ -36,7 +37,7 @@ type conversion struct {
 	paths     Paths
 	old       *config.Configuration
 	file      *yamledit.Document
-	disk      *filechange.Change
+	change    *filechange.Change
 	authority *authority.Authority
 }
 
@@ -50,12 +51,12 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	if err != nil {
 		return r, err
 	}
-	defer e.unlock()
-	g.disk = e.disk
+	defer e.finish()
+	g.change = e.Change
 	if os.Geteuid() != 0 { // only root can give a file away
-		g.disk.Owner = nil
+		g.change.Owner = nil
 	}
-	g.old = e.old
+	g.old = e.Old
 	g.file = e.Document
 	if g.old.Host != nil {
 		return r, fmt.Errorf("this machine is already the host %s of an installation: add others with kuberelay hosts add",
@@ -67,18 +68,18 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	g.Warnings = loopbackWarnings(g.Host)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, g.disk.Undo())
+			err = errors.Join(err, g.change.Undo())
 		}
 	}()
 	if g.authority, err = authority.Load(o.Layout.Config); errors.Is(err, authority.ErrNoKey) {
-		g.authority, err = createCA(g.disk, o.Layout.Config)
+		g.authority, err = createCA(g.change, o.Layout.Config)
 	}
 	if err != nil {
 		return r, err
 	}
-	g.disk.Public(g.paths.HostFile, encodeHost(g.Host))
+	g.change.Public(g.paths.HostFile, encodeHost(g.Host))
 	g.file.Root.Set("hostFile", strconv.Quote(g.paths.HostFile))
-	if err := errors.Join(g.editListeners(), g.editGossip(), g.disk.Err()); err != nil {
+	if err := errors.Join(g.editListeners(), g.editGossip(), g.change.Err()); err != nil {
 		return r, err
 	}
 	edited, err := g.file.Encode()
@@ -88,12 +89,12 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	if err != nil {
 		return r, fmt.Errorf("cannot adapt the configuration, and has changed nothing: %w", err)
 	}
-	backup := bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: e.oldText}
-	installFile(g.disk, o.Layout.Config, backup)
-	if g.disk.Err() != nil {
-		return r, g.disk.Err()
+	backup := bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: e.OldText}
+	installFile(g.change, o.Layout.Config, backup)
+	if g.change.Err() != nil {
+		return r, g.change.Err()
 	}
-	if err := g.disk.Replace([]filechange.Replacement{{Path: e.path, Content: edited}}); err != nil {
+	if err := g.change.Replace([]filechange.Replacement{{Path: e.ConfigPath, Content: edited}}); err != nil {
 		return r, err
 	}
 	return g.Grown, nil
@@ -195,17 +196,17 @@ func (g *conversion) addListener(list yamledit.Node, taken []string) {
 		port++
 	}
 	dir := filepath.Dir(g.Config)
-	c := certificate{certFile: filepath.Join(dir, "remote.crt"), keyFile: filepath.Join(dir, "remote.key")}
-	createCertificate(g.disk, c, g.authority, g.Host)
+	c := configdir.Certificate{CertFile: filepath.Join(dir, "remote.crt"), KeyFile: filepath.Join(dir, "remote.key")}
+	createCertificate(g.change, c, g.authority, g.Host)
 	list.Add(fmt.Sprintf(`name: remote
 mode: shared
 cluster: %q
 address: "{address}:%d"
 advertiseURL: "https://{host}:%[2]d"
 identify: [bearer, certificate]
-tls: {certFile: %q, keyFile: %q, clientCAFile: %q}`, g.old.Listeners[0].Cluster, port, c.certFile, c.keyFile, g.paths.Authority))
+tls: {certFile: %q, keyFile: %q, clientCAFile: %q}`, g.old.Listeners[0].Cluster, port, c.CertFile, c.KeyFile, g.paths.Authority))
 	g.Changes = append(g.Changes, fmt.Sprintf("the listener remote at %s, for clients with a token or a certificate; it presents %s",
-		net.JoinHostPort(g.Host.Address, strconv.Itoa(port)), filepath.Base(c.certFile)))
+		net.JoinHostPort(g.Host.Address, strconv.Itoa(port)), filepath.Base(c.CertFile)))
 }
 
 // editGossip adds the gossip and relay settings that are missing.
@@ -233,9 +234,9 @@ func (g *conversion) editGossip() error {
 		g.Changes = append(g.Changes, "a relay at TCP port 7947")
 	default:
 		g.file.Root.Put("gossip", fresh.Root.Field("gossip"))
-		g.disk.Secret(g.paths.GossipKey, []byte(gossip.NewKey()+"\n"))
+		g.change.Secret(g.paths.GossipKey, []byte(gossip.NewKey()+"\n"))
 		g.Changes = append(g.Changes, "gossip at TCP and UDP port 7946, and a relay at TCP port 7947")
 	}
-	createCertificate(g.disk, g.paths.relay(), g.authority, g.Host)
+	createCertificate(g.change, g.paths.relay(), g.authority, g.Host)
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
@@ -23,11 +24,6 @@ import (
 
 const adminWarning = "the credential for health checks is an administrator's, so whoever steals it from this host " +
 	"controls the cluster: replace it with a less privileged one, using kuberelay renew --kubeconfig=FILE"
-
-// healthCredential returns a cluster's copied credential; nil unless it was set up with --own-credentials.
-func healthCredential(c *config.Cluster) *kubecred.Credential {
-	return kubecred.LoadForHealthChecks(c.Kubeconfig.Path)
-}
 
 // setUpWithoutAccount implements init --own-credentials. It changes nothing in the cluster.
 func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error) {
@@ -72,7 +68,7 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 	if err := o.Layout.checkLoads(r.Config); err != nil {
 		return err
 	}
-	noteCreator(r.Config, operator.Current())
+	configdir.NoteCreator(r.Config, operator.Current())
 	return nil
 }
 
@@ -83,7 +79,7 @@ func (r *renewal) fromKubeconfig(ctx context.Context) error {
 	read := sync.OnceValues(func() (*kubecred.Source, error) { return kubecred.FromOperator(r.Admin, r.Context) })
 	for i := range r.cfg.Clusters {
 		c := &r.cfg.Clusters[i]
-		if healthCredential(c) == nil {
+		if configdir.HealthCredential(c) == nil {
 			continue
 		}
 		source, err := read()
@@ -99,7 +95,7 @@ func (r *renewal) fromKubeconfig(ctx context.Context) error {
 		}
 	}
 	switch {
-	case mismatch != nil && len(tokenFiles(r.cfg)) == 0:
+	case mismatch != nil && len(configdir.TokenFiles(r.cfg)) == 0:
 		return fmt.Errorf("cannot use %s: %w. %s", kubecred.Describe(r.Admin), mismatch, rotationAdvice)
 	case borrowed == nil, mismatch == nil && errors.Is(borrowed, fileperm.ErrInherited):
 		return r.withNewTokens(ctx, r.commit)
@@ -170,7 +166,7 @@ func serverAfterRotation(ctx context.Context, c *config.Cluster, given *api.Clus
 	if err != nil || !hasAddress(c, kubecred.BaseURL(given.Server)) {
 		return nil
 	}
-	if _, err := healthCredential(c).Verify(ctx, trustedCAs(given).trustedBy(stored), nil); err != nil {
+	if _, err := configdir.HealthCredential(c).Verify(ctx, trustedCAs(given).trustedBy(stored), nil); err != nil {
 		return nil
 	}
 	return stored

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/internal/text/yamledit"
@@ -83,7 +84,7 @@ func RemovePeer(ctx context.Context, h *config.Host, configPath, name string) er
 	if !slices.ContainsFunc(h.Peers, isRemoved) {
 		return nil
 	}
-	unlock, err := lockClusters(ctx, configPath)
+	unlock, err := configdir.Lock(ctx, configPath)
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func copyDirectory(from, to string) {
 }
 
 func (in *installation) addUser(host, name string) {
-	must(AddUser(in.t.Context(), UserOptions{Config: in.on(host), Name: name, Auth: AuthToken, TokenSHA256: checksum([]byte(name)),
+	must(AddUser(in.t.Context(), UserOptions{Config: in.on(host), Name: name, Auth: AuthToken, TokenSHA256: history.Hash([]byte(name)),
 		PrintRoles: noRoles, Issue: startsIn("prod")}))
 }
 
@@ -192,7 +192,7 @@ func (in *installation) update(sender string, force bool, names ...string) error
 	must(0, err)
 	u := hostupdate.Update{
 		Own: cfg.Host, Names: names, Force: force, Out: io.Discard, Err: io.Discard,
-		Process: loneProcess(checksum(text)), Files: Sender{Config: in.config}, Remote: in.ssh,
+		Process: loneProcess(history.Hash(text)), Files: Sender{Config: in.config}, Remote: in.ssh,
 	}
 	return u.Run(in.t.Context())
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -96,9 +97,9 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		return r, err
 	}
 	r.Warnings = append(r.Warnings, cfg.AbsentUsers()...)
-	for _, c := range hostCertificates(cfg) {
-		if leaf := leafOf(filestate.Content(c.certFile)); leaf.Raw != nil && !isValid(leaf) {
-			r.Warnings = append(r.Warnings, c.certFile+" "+describeInvalid(leaf)+", and then update this host")
+	for _, c := range configdir.HostCertificates(cfg) {
+		if leaf := leafOf(filestate.Content(c.CertFile)); leaf.Raw != nil && !isValid(leaf) {
+			r.Warnings = append(r.Warnings, c.CertFile+" "+describeInvalid(leaf)+", and then update this host")
 		}
 	}
 	for _, name := range b.Damaged {
@@ -107,8 +108,8 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		}
 	}
 	// Only a configuration that kuberelay init has written has the listener for this kubeconfig.
-	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && !filestate.Exists(in(clientKubeconfig)) {
-		d.Public(in(clientKubeconfig), forClients)
+	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && !filestate.Exists(in(configdir.ClientKubeconfig)) {
+		d.Public(in(configdir.ClientKubeconfig), forClients)
 	}
 	installState(d, b, cfg)
 	// This comes last, because the package's unit starts only with this file.
@@ -121,7 +122,7 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 			return r, err
 		}
 	}
-	noteCreator(r.Config, b.Author)
+	configdir.NoteCreator(r.Config, b.Author)
 	r.Warnings = slices.Concat(r.Warnings, b.takeRecord(layout.Config),
 		saveRecord(layout.Config, layout.Owner, history.Record{}, b.firstRecord(layout.Config)))
 	return r, nil

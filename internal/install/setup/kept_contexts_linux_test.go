@@ -11,6 +11,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
@@ -41,7 +43,7 @@ func servedBy(configFile string) string {
 func TestCommandsUseTheContextThatTheDaemonKeeps(t *testing.T) {
 	f := newFurtherCluster(t)
 	_, want := useOtherContext(t, f.Config)
-	_, cfg, err := readConfiguration(f.Config)
+	_, cfg, err := configdir.ReadConfig(f.Config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +88,7 @@ func TestAnUpdateHasNoCurrentContextThatIsInDoubt(t *testing.T) {
 		t.Errorf("adding a host: %v", err)
 	}
 
-	running := loneProcess(hashOfFile(first.Config)).status()
+	running := loneProcess(history.HashOfFile(first.Config)).status()
 	b, err := Sender{first.Config}.Bundle(t.Context(), running, hostupdate.Receiver{Name: "bastion-2"})
 	if err != nil || !mentions(b.Warnings, first.State+".contexts") {
 		t.Fatalf("%q, %v", b.Warnings, err)

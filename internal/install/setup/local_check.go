@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -94,8 +95,8 @@ type localKubeconfig struct {
 // openLocalKubeconfig returns nil if there is no such kubeconfig, or if file is a draft or a backup, which says
 // nothing about the listeners in use.
 func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configuration) (*localKubeconfig, error) {
-	path := filepath.Join(filepath.Dir(file), clientKubeconfig)
-	if !filestate.Exists(path) || findSiblings(ctx, file, cfg).mayBeCopy() {
+	path := filepath.Join(filepath.Dir(file), configdir.ClientKubeconfig)
+	if !filestate.Exists(path) || configdir.FindSiblings(ctx, file, cfg).MayBeCopy() {
 		return nil, nil
 	}
 	loaded, err := kubeconfigfile.Load(path)

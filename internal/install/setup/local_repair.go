@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -26,7 +27,7 @@ import (
 // It changes only the fields that have a problem (see [problemKind]), so the operator's other edits stay, and so
 // do entries that lead to other machines or programs.
 func (r *renewal) repairLocalKubeconfig(ctx context.Context) {
-	d := &filechange.Change{Before: filechange.NewSnapshot(r.Config, filestate.Content(r.Config), replaceableFiles(r.dir, r.cfg)...)}
+	d := &filechange.Change{Before: filechange.NewSnapshot(r.Config, filestate.Content(r.Config), configdir.ReplaceableFiles(r.dir, r.cfg)...)}
 	k, err := openLocalKubeconfig(ctx, r.Config, r.cfg)
 	if err != nil {
 		r.warn("%v: %s", err, fixUnreadable)

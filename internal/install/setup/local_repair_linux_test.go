@@ -19,6 +19,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
@@ -51,7 +52,7 @@ func newLocalUsers(t *testing.T) *localUsers {
 }
 
 func (u *localUsers) config() *config.Configuration {
-	_, cfg, err := readConfiguration(u.Config)
+	_, cfg, err := configdir.ReadConfig(u.Config)
 	if err != nil {
 		u.Fatal(err)
 	}
@@ -265,7 +266,7 @@ func TestRenewRepairsOnlyWhatNoLongerWorksForLocalUsers(t *testing.T) {
 			func(u *localUsers, k *api.Config) {
 				delete(k.Clusters, "staging")
 				delete(k.Contexts, "staging")
-				if !strings.Contains(string(filestate.Content(beside(u.Config, portsFile))), "staging") {
+				if !strings.Contains(string(filestate.Content(beside(u.Config, configdir.PortsFile))), "staging") {
 					u.Error("the removed cluster's port is not recorded")
 				}
 			}, "is deleted",

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/rbac"
 )
 
@@ -58,7 +59,7 @@ func (r *Result) usesToken(cfg *config.Configuration, credential string) bool {
 	c := credentialOf(cfg, credential)
 	files := []string{c.TokenFile}
 	if c.Kubeconfig != nil {
-		_, files = kubeconfigFiles(c.Kubeconfig.Path)
+		_, files = configdir.KubeconfigFiles(c.Kubeconfig.Path)
 	}
 	return slices.Contains(files, r.Token) || containsFile(files, r.Token) // the token may not exist yet
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
+	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -27,7 +29,7 @@ func newWithDraft(t *testing.T, originalName string) withDraft {
 	f, added := twoClusters(t)
 	d := withDraft{furtherCluster: f, added: added, original: beside(f.Config, originalName), draft: beside(f.Config, "next.yaml")}
 	must(AddUser(t.Context(), UserOptions{
-		Config: f.Config, Name: "ci", Cluster: "staging", Auth: AuthToken, TokenSHA256: checksum([]byte("ci")),
+		Config: f.Config, Name: "ci", Cluster: "staging", Auth: AuthToken, TokenSHA256: history.Hash([]byte("ci")),
 		PrintRoles: noRoles, Issue: startsIn("staging"),
 	}))
 	short := must(os.MkdirTemp("", "k")) // the length of a socket's path is limited
@@ -69,7 +71,7 @@ func TestARemovalFromACopyChangesOnlyTheCopy(t *testing.T) {
 		running   bool
 		undecided int
 	}{
-		"config.yaml, stopped":  {mainConfig, false, 0},
+		"config.yaml, stopped":  {configdir.MainConfig, false, 0},
 		"another name, running": {"lab.yaml", true, 0},
 		"another name, stopped": {"lab.yaml", false, 2},
 	} {
@@ -104,7 +106,7 @@ func TestARemovalFromTheLoadedFileIgnoresItsCopies(t *testing.T) {
 		if len(r.Deleted) != 2 || len(r.Warnings) > 0 {
 			t.Errorf("deleted %q; %q", r.Deleted, r.Warnings)
 		}
-		for _, name := range []string{clientKubeconfig, startsFile} {
+		for _, name := range []string{configdir.ClientKubeconfig, configdir.StartsFile} {
 			if text := string(filestate.Content(beside(d.original, name))); mentions(text, "staging") {
 				t.Errorf("%s is left with:\n%s", name, text)
 			}
@@ -126,7 +128,7 @@ func TestACommandOnACopyReplacesAndRevokesNothing(t *testing.T) {
 		},
 		"users reissue": func(t *testing.T, d withDraft) error {
 			_, err := ReissueUser(t.Context(), ReissueOptions{
-				Config: d.draft, Name: "ci", TokenSHA256: checksum([]byte("new")),
+				Config: d.draft, Name: "ci", TokenSHA256: history.Hash([]byte("new")),
 				IssueAndRevoke: func(*ReissuedUser) (string, error) { return "staging", nil },
 			})
 			return err
@@ -138,16 +140,16 @@ func TestACommandOnACopyReplacesAndRevokesNothing(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := newWithDraft(t, mainConfig)
+			d := newWithDraft(t, configdir.MainConfig)
 			d.keepsFiles(t, func() { wantText(t, command(t, d), "is a copy of "+d.original) })
 		})
 	}
 }
 
 func TestACopyInAnotherDirectoryIsKnownWhileTheOriginalRuns(t *testing.T) {
-	d := newWithDraft(t, mainConfig)
+	d := newWithDraft(t, configdir.MainConfig)
 	d.run(t, d.original)
-	d.Config = filepath.Join(t.TempDir(), mainConfig)
+	d.Config = filepath.Join(t.TempDir(), configdir.MainConfig)
 	write(t, d.Config, string(filestate.Content(d.original)))
 	d.keepsFiles(t, func() {
 		_, err := Renew(t.Context(), RenewOptions{Config: d.Config})
@@ -166,14 +168,14 @@ func TestNoCredentialIsReplacedWhileTheOriginalIsUnknown(t *testing.T) {
 }
 
 func TestAUserWhoIsAddedAgainToACopyKeepsTheOriginalsStart(t *testing.T) {
-	d := newWithDraft(t, mainConfig)
+	d := newWithDraft(t, configdir.MainConfig)
 	d.keepsFiles(t, func() {
 		must(RemoveUser(t.Context(), RemoveUserOptions{Config: d.draft, Name: "ci"}))
 		r := must(AddUser(t.Context(), UserOptions{
-			Config: d.draft, Name: "ci", Cluster: "prod", Auth: AuthToken, TokenSHA256: checksum([]byte("ci")),
+			Config: d.draft, Name: "ci", Cluster: "prod", Auth: AuthToken, TokenSHA256: history.Hash([]byte("ci")),
 			PrintRoles: noRoles, Issue: startsIn("prod"),
 		}))
-		wantText(t, r.Warnings, startsFile)
+		wantText(t, r.Warnings, configdir.StartsFile)
 	})
 }
 

@@ -41,14 +41,14 @@ func builtInPolicy(name string) (_ yamledit.Node, ok bool) {
 
 // ensurePolicy adds a built-in policy, unless the configuration has a policy of that name.
 func (e *configEdit) ensurePolicy(name string) error {
-	for _, p := range e.old.Policies {
+	for _, p := range e.Old.Policies {
 		if p.Name == name {
 			return nil
 		}
 	}
 	policy, ok := builtInPolicy(name)
 	if !ok {
-		return fmt.Errorf("--policy: there is no policy %q: choose among %s", name, message.List(PolicyNames(e.old)))
+		return fmt.Errorf("--policy: there is no policy %q: choose among %s", name, message.List(PolicyNames(e.Old)))
 	}
 	e.Root.List("policies").AddNode(policy)
 	return nil
@@ -59,7 +59,7 @@ func (e *configEdit) ensurePolicy(name string) error {
 func (e *configEdit) removePolicies(unused func(name string) bool) {
 	list := e.Root.Field("policies")
 	e.Root.RemoveItems("policies", func(i int) bool {
-		name := e.old.Policies[i].Name
+		name := e.Old.Policies[i].Name
 		return unused(name) && len(list.Content) > 1 && isUnmodified(name, list.Item(i))
 	})
 }

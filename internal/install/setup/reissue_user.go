@@ -47,18 +47,18 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer e.unlock()
-	if err := e.siblings.checkNotCopy("revoke credentials that the running kuberelay accepts"); err != nil {
+	defer e.finish()
+	if err := e.Siblings.CheckNotCopy("revoke credentials that the running kuberelay accepts"); err != nil {
 		return nil, err
 	}
-	if err := CheckCAKey(e.path, e.old); err != nil {
+	if err := CheckCAKey(e.ConfigPath, e.Old); err != nil {
 		return nil, err
 	}
 	client, err := e.userToRevoke(o.Name)
 	if err != nil {
 		return nil, err
 	}
-	r := &ReissuedUser{Config: e.path, Configuration: e.old, Client: &e.old.Clients[client]}
+	r := &ReissuedUser{Config: e.ConfigPath, Configuration: e.Old, Client: &e.Old.Clients[client]}
 	if r.Auth, err = chooseAuth(r.Client, o.Auth); err != nil {
 		return nil, err
 	}
@@ -74,12 +74,12 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 		}
 	}
 	var start string
-	err = e.disk.ReplaceAfter(files, func() (err error) {
+	err = e.Change.ReplaceAfter(files, func() (err error) {
 		start, err = o.IssueAndRevoke(r)
 		return err
 	})
 	if err != nil {
-		return nil, errors.Join(err, e.disk.Undo())
+		return nil, errors.Join(err, e.Change.Undo())
 	}
 	r.Warnings = e.recordStart(r.Client.Name, start)
 	return r, nil
@@ -103,7 +103,7 @@ func chooseAuth(c *config.Client, wanted Auth) (Auth, error) {
 
 // replaceTokens leaves a client no token or, for [AuthToken], one that expires when the last of its tokens did.
 func (e *configEdit) replaceTokens(client int, auth Auth, hash string) error {
-	matches := e.old.Clients[client].Match
+	matches := e.Old.Clients[client].Match
 	entry := e.Root.Field("clients").Item(client)
 	if auth != AuthToken {
 		entry.RemoveItems("match", func(i int) bool { return isToken(matches[i]) })
@@ -117,7 +117,7 @@ func (e *configEdit) replaceTokens(client int, auth Auth, hash string) error {
 	}
 	if expires := matches[last].Expires; !expires.IsZero() && !expires.After(time.Now()) {
 		return fmt.Errorf("the token of %s %s, and a new one would keep that date: first change or delete its expires in %s",
-			e.old.Clients[client].Name, describeExpiry(expires), e.path)
+			e.Old.Clients[client].Name, describeExpiry(expires), e.ConfigPath)
 	}
 	entry.Field("match").Item(last).Field("tokenSHA256").SetText(hash)
 	entry.RemoveItems("match", func(i int) bool { return i != last && isToken(matches[i]) })

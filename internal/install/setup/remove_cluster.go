@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
@@ -23,7 +24,7 @@ type RemovedCluster struct {
 	Original string
 	// Account is the service account of the cluster's token; nil if kuberelay has written no token.
 	Account *Account
-	Deletion
+	configdir.Deletion
 	Warnings []string
 }
 
@@ -34,11 +35,11 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	if err != nil {
 		return r, err
 	}
-	defer e.unlock()
-	dir := e.dir
-	old := e.old
-	r.Config = e.path
-	r.Original = e.siblings.original
+	defer e.finish()
+	dir := e.Path
+	old := e.Old
+	r.Config = e.ConfigPath
+	r.Original = e.Siblings.Original
 	if err := checkRemovable(old, o.Name, r.Config); err != nil {
 		return r, err
 	}
@@ -58,14 +59,14 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	if err != nil {
 		return r, err
 	}
-	d := e.disk
-	contexts, _ := e.siblings.localContexts(old, r.Configuration, o.ForClients) // the warnings are about new clusters
+	d := e.Change
+	contexts, _ := localContexts(e.Siblings, old, r.Configuration, o.ForClients) // the warnings are about new clusters
 	if err := d.Replace(slices.Concat(putFile(d, dir, used.file()), contexts, []filechange.Replacement{{Path: r.Config, Content: text}})); err != nil {
 		return r, errors.Join(err, d.Undo())
 	}
-	_, token := clusterFiles(dir, o.Name)
+	_, token := configdir.ClusterFiles(dir, o.Name)
 	r.Account = accountIn(token)
-	r.Deletion, r.Warnings = e.siblings.deleteUnused(old, r.Configuration, nil)
+	r.Deletion, r.Warnings = deleteUnused(e.Siblings, old, r.Configuration, nil)
 	return r, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -26,7 +27,7 @@ type RemovedUser struct {
 	Grants []User
 	// CommonNames are the user's name, and those by which the client matched certificates.
 	CommonNames []string
-	Deletion
+	configdir.Deletion
 	Warnings []string
 }
 
@@ -50,7 +51,7 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 	if err != nil {
 		return r, err
 	}
-	defer e.unlock()
+	defer e.finish()
 	find := e.existingUser
 	if o.Revoke != nil {
 		find = e.userToRevoke
@@ -59,12 +60,12 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 	if err != nil {
 		return r, err
 	}
-	r.Config = e.path
-	r.Original = e.siblings.original
-	r.Client = e.old.Clients[client].Name
-	r.Grants = grantsOf(e.old, &e.old.Clients[client])
+	r.Config = e.ConfigPath
+	r.Original = e.Siblings.Original
+	r.Client = e.Old.Clients[client].Name
+	r.Grants = grantsOf(e.Old, &e.Old.Clients[client])
 	r.CommonNames = []string{r.Grants[0].Name}
-	for _, m := range e.old.Clients[client].Match {
+	for _, m := range e.Old.Clients[client].Match {
 		if name := issued.CommonName(m); name != "" {
 			r.CommonNames = append(r.CommonNames, name)
 		}
@@ -78,18 +79,18 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 		if o.Revoke == nil {
 			return nil
 		}
-		if err := e.siblings.checkNotCopy("revoke a user of the running kuberelay"); err != nil {
+		if err := e.Siblings.CheckNotCopy("revoke a user of the running kuberelay"); err != nil {
 			return err
 		}
-		return o.Revoke(&r, e.old, &e.old.Clients[client])
+		return o.Revoke(&r, e.Old, &e.Old.Clients[client])
 	}
-	if err := e.disk.ReplaceAfter([]filechange.Replacement{file}, revoke); err != nil {
-		return r, errors.Join(err, e.disk.Undo())
+	if err := e.Change.ReplaceAfter([]filechange.Replacement{file}, revoke); err != nil {
+		return r, errors.Join(err, e.Change.Undo())
 	}
-	r.Deletion, r.Warnings = e.siblings.deleteFiles(e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)), nil)
+	r.Deletion, r.Warnings = e.Siblings.DeleteFiles(e.Old, unusedUserCredentials(e.Path, configdir.SharedFiles(r.Configuration)), nil)
 	r.Warnings = append(r.Warnings, e.recordStart(r.Client, "")...)
 	r.warnOfUsedCredentials()
-	if isUnixUser(&e.old.Clients[client]) {
+	if isUnixUser(&e.Old.Clients[client]) {
 		if o.Revoke == nil { // a revocation refuses the Unix user under every client
 			r.warnOfGroups()
 		}
@@ -100,15 +101,15 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 
 // removeClient removes a client, and the stored credentials and built-in policies that only it uses.
 func (e *configEdit) removeClient(client int) {
-	own := e.old.Clients[client].Grants
-	others := &config.Configuration{Clients: slices.Delete(slices.Clone(e.old.Clients), client, client+1)}
+	own := e.Old.Clients[client].Grants
+	others := &config.Configuration{Clients: slices.Delete(slices.Clone(e.Old.Clients), client, client+1)}
 	only := func(uses func(config.Grant) bool) bool {
 		return slices.ContainsFunc(own, uses) && !anyGrant(others, uses)
 	}
 	e.Root.RemoveItem("clients", client)
 	e.Root.RemoveItems("credentials", func(i int) bool {
-		name := e.old.Credentials[i].Name
-		return only(func(g config.Grant) bool { return g.Credential == name }) && storedFile(e.old, name) != ""
+		name := e.Old.Credentials[i].Name
+		return only(func(g config.Grant) bool { return g.Credential == name }) && storedFile(e.Old, name) != ""
 	})
 	e.removePolicies(func(name string) bool { return only(func(g config.Grant) bool { return g.Policy == name }) })
 }
@@ -124,7 +125,7 @@ func (r *RemovedUser) warnOfUsedCredentials() {
 		if u.Stored == nil {
 			continue
 		}
-		health := healthCredential(&cfg.Clusters[slices.Index(ClusterNames(cfg), u.Cluster)])
+		health := configdir.HealthCredential(&cfg.Clusters[slices.Index(ClusterNames(cfg), u.Cluster)])
 		if health != nil && health.SameUser(u.Stored) {
 			r.warn("health checks and discovery of the cluster %s still use a credential of %s: "+
 				"replace it with kuberelay renew --kubeconfig=FILE before you revoke it", u.Cluster, u.Name)

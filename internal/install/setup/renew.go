@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
@@ -79,8 +80,8 @@ type renewal struct {
 	old      *config.Configuration // text, parsed
 	cfg      *config.Configuration // old, or the bundle's configuration
 	dir      string                // the configuration file's directory
-	siblings *siblings
-	disk     filechange.Change
+	siblings *configdir.Siblings
+	change   filechange.Change
 	files    []filechange.Replacement
 	created  []filechange.Replacement // the new files of a bundle, which are in place already
 	received *bundle                  // nil without a bundle
@@ -99,15 +100,15 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	if err != nil {
 		return Renewed{}, err
 	}
-	defer e.release() // a bundle has its own record of versions
-	if err := e.siblings.checkNotCopy("replace the certificates and tokens of both"); err != nil {
+	defer e.Unlock() // a bundle has its own record of versions
+	if err := e.Siblings.CheckNotCopy("replace the certificates and tokens of both"); err != nil {
 		return Renewed{}, err
 	}
-	o.Config = e.path
-	r := &renewal{RenewOptions: o, dir: e.dir, text: e.oldText, old: e.old, cfg: e.old, siblings: e.siblings, disk: *e.disk}
+	o.Config = e.ConfigPath
+	r := &renewal{RenewOptions: o, dir: e.Path, text: e.OldText, old: e.Old, cfg: e.Old, siblings: e.Siblings, change: *e.Change}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, r.disk.Undo())
+			err = errors.Join(err, r.change.Undo())
 		}
 	}()
 	switch {
@@ -127,7 +128,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	}
 	r.Warnings = append(r.Warnings, untried...)
 	if r.received != nil {
-		r.disk.BeforeRename = noteAuthor(e.path, r.received.Author)
+		r.change.BeforeRename = configdir.NoteAuthor(e.ConfigPath, r.received.Author)
 	}
 	switch {
 	case o.Admin != nil:
@@ -175,16 +176,16 @@ func (r *renewal) commit() error {
 	if len(r.Changes) == 0 {
 		return nil
 	}
-	if err := r.disk.Replace(r.files); err != nil || r.Bundle == nil || r.behind {
+	if err := r.change.Replace(r.files); err != nil || r.Bundle == nil || r.behind {
 		return err
 	}
-	var deletion Deletion
+	var deletion configdir.Deletion
 	var warnings []string
 	if r.takesConfig() {
-		deletion, warnings = r.siblings.deleteUnused(r.old, r.cfg, r.mayDelete)
+		deletion, warnings = deleteUnused(r.siblings, r.old, r.cfg, r.mayDelete)
 	} else {
-		unused := unusedUserCredentials(r.dir, slices.AppendSeq(sharedFiles(r.cfg), maps.Keys(r.bundled)))
-		deletion, warnings = r.siblings.deleteFiles(r.old, unused, r.mayDelete)
+		unused := unusedUserCredentials(r.dir, slices.AppendSeq(configdir.SharedFiles(r.cfg), maps.Keys(r.bundled)))
+		deletion, warnings = r.siblings.DeleteFiles(r.old, unused, r.mayDelete)
 	}
 	for _, path := range deletion.Deleted {
 		r.Changes = append(r.Changes, path+" is deleted")
@@ -194,24 +195,6 @@ func (r *renewal) commit() error {
 	}
 	r.Warnings = append(r.Warnings, warnings...)
 	return nil
-}
-
-// hostCertificates returns the files of a host's own certificates, each once.
-func hostCertificates(cfg *config.Configuration) (all []certificate) {
-	add := func(c certificate) {
-		if !slices.ContainsFunc(all, func(other certificate) bool { return other.certFile == c.certFile }) {
-			all = append(all, c)
-		}
-	}
-	for i := range cfg.Listeners {
-		if t := cfg.Listeners[i].TLS; t != nil {
-			add(certificate{certFile: t.CertFile, keyFile: t.KeyFile, names: sharedNames(cfg, t.CertFile)})
-		}
-	}
-	if relay := cfg.Gossip.Relay; relay.Enabled() {
-		add(certificate{certFile: relay.CertFile, keyFile: relay.KeyFile, relay: true})
-	}
-	return all
 }
 
 // fromCA renews the certificates with the CA on this host. They keep their keys, so
@@ -227,33 +210,33 @@ func (r *renewal) fromCA() error {
 		r.needsBundle = true
 		return nil
 	}
-	for _, c := range hostCertificates(r.cfg) {
-		chain, err := authority.ReadChain(c.certFile)
+	for _, c := range configdir.HostCertificates(r.cfg) {
+		chain, err := authority.ReadChain(c.CertFile)
 		if err != nil {
-			return fmt.Errorf("%s: %w", c.certFile, err)
+			return fmt.Errorf("%s: %w", c.CertFile, err)
 		}
 		old := chain[0]
-		switch selfSigned := !c.relay && c.certFile != c.keyFile && authority.SelfSigned(old); {
+		switch selfSigned := !c.Relay && c.CertFile != c.KeyFile && authority.SelfSigned(old); {
 		case selfSigned && !r.SelfSigned:
 			r.warn("%s is self-signed, and %s. Kubeconfigs trust that very certificate: to replace it, add --replace-self-signed, and hand out new kubeconfigs",
-				c.certFile, describeExpiry(old.NotAfter))
+				c.CertFile, describeExpiry(old.NotAfter))
 			continue
 		case selfSigned:
 			if a == nil {
-				if a, err = createCA(&r.disk, r.dir); err != nil {
+				if a, err = createCA(&r.change, r.dir); err != nil {
 					return err
 				}
 			}
 			r.trustCA(old, a)
-		case a == nil || !a.Issued(old) || c.certFile == c.keyFile:
-			r.warn(externalCAWarning, c.certFile, describeExpiry(old.NotAfter))
+		case a == nil || !a.Issued(old) || c.CertFile == c.KeyFile:
+			r.warn(externalCAWarning, c.CertFile, describeExpiry(old.NotAfter))
 			continue
 		}
 		renewed, err := a.Renew(r.withCurrentNames(c, old), Lifetime)
 		if err != nil {
 			return err
 		}
-		r.addCertificate(c.certFile, renewed)
+		r.addCertificate(c.CertFile, renewed)
 	}
 	return nil
 }
@@ -261,7 +244,7 @@ func (r *renewal) fromCA() error {
 // trustCA makes the users' kubeconfig trust the CA, in addition to a self-signed
 // certificate that is about to be replaced.
 func (r *renewal) trustCA(old *x509.Certificate, a *authority.Authority) {
-	path := filepath.Join(r.dir, clientKubeconfig)
+	path := filepath.Join(r.dir, configdir.ClientKubeconfig)
 	r.warn("copies of %s, and other kubeconfigs that trust the self-signed certificate, no longer work: print new ones with kuberelay kubeconfig, and restart the programs that use them", path)
 	k, err := kubeconfigfile.Load(path)
 	if err != nil {

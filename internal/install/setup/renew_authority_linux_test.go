@@ -17,11 +17,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // authorityFiles are those that a new authority replaces, in that order.
-var authorityFiles = []string{authority.KeyFile, "tls.key", "tls.crt", "relay.key", "relay.crt", clientKubeconfig, authority.CertFile}
+var authorityFiles = []string{authority.KeyFile, "tls.key", "tls.crt", "relay.key", "relay.crt", configdir.ClientKubeconfig, authority.CertFile}
 
 func beside(file, name string) string { return filepath.Join(filepath.Dir(file), name) }
 
@@ -38,7 +39,7 @@ func contents(file string) map[string]string {
 // withLocalKubeconfig gives a host a kubeconfig for its own users, which trusts the authority.
 func withLocalKubeconfig(t *testing.T, file string) string {
 	k := api.Config{Clusters: map[string]*api.Cluster{"prod": {Server: "https://localhost", CertificateAuthorityData: must(os.ReadFile(beside(file, authority.CertFile)))}}}
-	write(t, beside(file, clientKubeconfig), string(must(clientcmd.Write(k))))
+	write(t, beside(file, configdir.ClientKubeconfig), string(must(clientcmd.Write(k))))
 	return file
 }
 
@@ -65,15 +66,15 @@ func wantOnly(t *testing.T, file string, a *authority.Authority, before map[stri
 			t.Errorf("%s is unchanged", name)
 		}
 	}
-	local := must(clientcmd.Load([]byte(current[clientKubeconfig]))).Clusters["prod"].CertificateAuthorityData
+	local := must(clientcmd.Load([]byte(current[configdir.ClientKubeconfig]))).Clusters["prod"].CertificateAuthorityData
 	if want := string(a.Pair().Certificate); current[authority.CertFile] != want || string(local) != want {
 		t.Errorf("the host trusts\n%sand its users\n%swant\n%s", current[authority.CertFile], local, want)
 	}
 	cfg := must(config.Load(file))
-	for _, c := range hostCertificates(cfg) {
-		leaf := must(tls.LoadX509KeyPair(c.certFile, c.keyFile)).Leaf
-		if !a.Issued(leaf) || !c.relay && leaf.VerifyHostname(cfg.Host.Name) != nil {
-			t.Errorf("%s is for %v, from %s", c.certFile, leaf.DNSNames, leaf.Issuer)
+	for _, c := range configdir.HostCertificates(cfg) {
+		leaf := must(tls.LoadX509KeyPair(c.CertFile, c.KeyFile)).Leaf
+		if !a.Issued(leaf) || !c.Relay && leaf.VerifyHostname(cfg.Host.Name) != nil {
+			t.Errorf("%s is for %v, from %s", c.CertFile, leaf.DNSNames, leaf.Issuer)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -54,7 +55,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	if r.behind {
 		r.warn("only the certificates are taken, because the bundle lacks updates that this host has taken; the last is of %s. "+
 			"See docs/changes.md#if-an-update-is-refused", r.saved.LastUpdate())
-		return r.disk.Failure()
+		return r.change.Failure()
 	}
 	certificates := len(r.files)
 	if err := r.takeFiles(ctx, b, bundled); err != nil {
@@ -63,12 +64,12 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	// The certificates mark a bundle as installed. Replace them last, so that an interrupted renewal can be
 	// repeated with the same bundle.
 	r.files = slices.Concat(r.files[certificates:], r.files[:certificates])
-	return r.disk.Failure()
+	return r.change.Failure()
 }
 
 // takeFiles takes all that is left in bundled after the certificates, and the configuration.
 func (r *renewal) takeFiles(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
-	r.renewable = renewableFiles(r.dir, r.cfg)
+	r.renewable = configdir.RenewableFiles(r.dir, r.cfg)
 	r.noteOwnFiles()
 	if !r.WithConfig {
 		if next, err := config.Parse(b.Config.Content, r.Config); err == nil { // it may be of a later release
@@ -80,8 +81,8 @@ func (r *renewal) takeFiles(ctx context.Context, b *bundle, bundled map[string]b
 			return err
 		}
 	}
-	needed := setOf(append(sharedFiles(r.cfg), filepath.Join(r.dir, portsFile), filepath.Join(r.dir, startsFile)))
-	tokens := setOf(tokenFiles(r.cfg))
+	needed := setOf(append(configdir.SharedFiles(r.cfg), filepath.Join(r.dir, configdir.PortsFile), filepath.Join(r.dir, configdir.StartsFile)))
+	tokens := setOf(configdir.TokenFiles(r.cfg))
 	var differing []string
 	for _, f := range b.Files {
 		path := filepath.Join(r.dir, f.Name)
@@ -186,7 +187,7 @@ func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[st
 }
 
 // put creates a new file in the configuration's directory at once. An existing file is replaced by commit.
-func (r *renewal) put(f bundleFile) { r.files = append(r.files, putFile(&r.disk, r.dir, f)...) }
+func (r *renewal) put(f bundleFile) { r.files = append(r.files, putFile(&r.change, r.dir, f)...) }
 
 // nextConfiguration returns this host's configuration if it has an edit, and otherwise the bundle's. It fails if this
 // host lacks the files or the ports that the bundle's needs.
@@ -222,13 +223,13 @@ func (r *renewal) nextConfiguration(ctx context.Context, b *bundle) (*config.Con
 
 // takeConfiguration replaces the configuration file, after the files that it names.
 func (r *renewal) takeConfiguration(text []byte) {
-	contexts, warnings := r.siblings.localContexts(r.old, r.cfg, r.ForClients)
+	contexts, warnings := localContexts(r.siblings, r.old, r.cfg, r.ForClients)
 	r.files = append(r.files, contexts...)
 	r.Warnings = append(r.Warnings, warnings...)
 	if !bytes.Equal(r.text, text) {
 		backup := filepath.Base(r.Config) + ".before"
 		if private(r.Config) {
-			r.disk.Private = append(r.disk.Private, filepath.Join(r.dir, backup))
+			r.change.Private = append(r.change.Private, filepath.Join(r.dir, backup))
 		}
 		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: r.text})
 		r.files = append(r.files, filechange.Replacement{Path: r.Config, Content: text})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -15,35 +16,35 @@ import (
 func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x509.Certificate) error {
 	var installed error // returned only if no certificate is new: an interrupted run may have installed some
 	changes := len(r.Changes)
-	for _, c := range hostCertificates(r.cfg) {
-		chain := bundled[c.certFile]
-		key := bundled[c.keyFile]
-		delete(bundled, c.certFile)
-		delete(bundled, c.keyFile)
+	for _, c := range configdir.HostCertificates(r.cfg) {
+		chain := bundled[c.CertFile]
+		key := bundled[c.KeyFile]
+		delete(bundled, c.CertFile)
+		delete(bundled, c.KeyFile)
 		next := leafOf(chain.Content)
-		old := leafOf(filestate.Content(c.certFile)) // a damaged file is replaced
+		old := leafOf(filestate.Content(c.CertFile)) // a damaged file is replaced
 		inBundle := chain.Content != nil && key.Content != nil
 		fromOtherCA := old.Raw != nil && !issuedBy(old, trusted)
 		mayStay := !r.NewAuthority && isValid(old)
 		isEarlier := mayStay && next.NotBefore.Before(old.NotBefore) && !r.ahead
 		notNewer := fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s",
-			c.certFile, r.cfg.Host.Name)
+			c.CertFile, r.cfg.Host.Name)
 		switch {
 		case !inBundle || fromOtherCA:
-			r.warn(externalCAWarning, c.certFile, describeExpiry(old.NotAfter))
+			r.warn(externalCAWarning, c.CertFile, describeExpiry(old.NotAfter))
 		case !r.NewAuthority && next.Equal(old): // --new-authority may be repeated
 			installed = notNewer
 		case isEarlier && (r.behind || r.received.Sender == nil):
 			return notNewer
 		case mayStay && !isValid(next):
-			r.fail("%s is kept, because the bundle's %s, and update again", c.certFile, describeInvalid(next))
+			r.fail("%s is kept, because the bundle's %s, and update again", c.CertFile, describeInvalid(next))
 		case isEarlier:
-			r.warn("%s is kept, because the bundle's begins earlier: the bundle is old, or a clock is or was wrong", c.certFile)
+			r.warn("%s is kept, because the bundle's begins earlier: the bundle is old, or a clock is or was wrong", c.CertFile)
 		default:
 			r.put(key)
 			r.put(chain)
 			r.warnOfMissingNames(c, next)
-			r.Changes = append(r.Changes, c.certFile+" "+describeExpiry(next.NotAfter))
+			r.Changes = append(r.Changes, c.CertFile+" "+describeExpiry(next.NotAfter))
 		}
 	}
 	if len(r.Changes) == changes {

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -19,17 +20,17 @@ import (
 // takeCluster installs a cluster's CAs and credential from a bundle, as renewed by renew --kubeconfig on
 // the sender. It removes the entries that it has handled from bundled.
 func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled map[string]bundleFile) error {
-	healthToken := healthTokenFile(c)
-	written := healthToken != "" || healthCredential(c) != nil
+	healthToken := configdir.HealthTokenFile(c)
+	written := healthToken != "" || configdir.HealthCredential(c) != nil
 	current, _ := bounded.ReadFile(c.Kubeconfig.Path) // a missing file is installed later
-	name := entryName(c)
+	name := configdir.EntryName(c)
 	ours := parseKubeconfigFor(current, name)
 	theirs := parseKubeconfigFor(bundled[c.Kubeconfig.Path].Content, name)
 	if !written || ours == nil || theirs == nil {
 		return nil
 	}
 	server := theirs.Clusters[name]
-	_, tokenFile := clusterFiles(r.dir, name)
+	_, tokenFile := configdir.ClusterFiles(r.dir, name)
 	oldToken, _ := bounded.ReadFile(tokenFile) // there is none after init --own-credentials
 	token := bundled[tokenFile].Content
 	if isFromSystemd(healthToken) {
@@ -91,7 +92,7 @@ func parseKubeconfigFor(text []byte, name string) *api.Config {
 // mergeKubeconfig copies the CAs and the credential for health checks from theirs to ours. This host keeps
 // its server address and proxy.
 func (r *renewal) mergeKubeconfig(c *config.Cluster, ours, theirs *api.Config) error {
-	name := entryName(c)
+	name := configdir.EntryName(c)
 	server := ours.Clusters[name]
 	given := theirs.Clusters[name]
 	changes := len(r.Changes)
@@ -106,7 +107,7 @@ func (r *renewal) mergeKubeconfig(c *config.Cluster, ours, theirs *api.Config) e
 	if difference, _ := r.cfg.KeptContexts.Compare(c.Kubeconfig.Path); difference != nil {
 		inUse = difference.Context
 	}
-	if healthCredential(c) != nil && inUse == theirs.CurrentContext {
+	if configdir.HealthCredential(c) != nil && inUse == theirs.CurrentContext {
 		copyCredentials(ours, theirs)
 	}
 	if !reflect.DeepEqual(ours.AuthInfos, users) {

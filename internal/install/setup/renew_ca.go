@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -34,8 +35,8 @@ func (r *renewal) formerCAs() ([]*x509.Certificate, error) {
 		return nil, fmt.Errorf("cannot tell which CA to replace, which is the first in %s: %w", file, err)
 	}
 	former := trusted[:1:1] // an operator has added the others
-	for _, c := range hostCertificates(r.cfg) {
-		if chain, err := authority.ReadChain(c.certFile); err == nil && len(chain) > 1 && authority.Generated(chain[1].Subject) {
+	for _, c := range configdir.HostCertificates(r.cfg) {
+		if chain, err := authority.ReadChain(c.CertFile); err == nil && len(chain) > 1 && authority.Generated(chain[1].Subject) {
 			former = append(former, chain[1])
 		}
 	}
@@ -64,31 +65,31 @@ func (r *renewal) fromNewCA() error {
 	}
 	keyFile := filepath.Join(r.dir, authority.KeyFile)
 	if !filestate.Exists(keyFile) {
-		r.disk.File(keyFile, a.Pair().Key, 0o600, false)
+		r.change.File(keyFile, a.Pair().Key, 0o600, false)
 	} else {
 		r.files = append(r.files, filechange.Replacement{Path: keyFile, Content: a.Pair().Key})
 	}
 	r.Changes = append(r.Changes, keyFile+" is the new CA key: back it up")
-	for _, c := range hostCertificates(r.cfg) {
-		chain, err := authority.ReadChain(c.certFile)
+	for _, c := range configdir.HostCertificates(r.cfg) {
+		chain, err := authority.ReadChain(c.CertFile)
 		if err != nil {
-			return fmt.Errorf("%s: %w", c.certFile, err)
+			return fmt.Errorf("%s: %w", c.CertFile, err)
 		}
-		if !issuedBy(chain[0], former) || c.certFile == c.keyFile {
-			r.warn(externalCAWarning, c.certFile, describeExpiry(chain[0].NotAfter))
+		if !issuedBy(chain[0], former) || c.CertFile == c.KeyFile {
+			r.warn(externalCAWarning, c.CertFile, describeExpiry(chain[0].NotAfter))
 			continue
 		}
 		pair, err := a.Reissue(r.withCurrentNames(c, chain[0]), Lifetime)
 		if err != nil {
 			return err
 		}
-		r.files = append(r.files, filechange.Replacement{Path: c.keyFile, Content: pair.Key})
-		r.addCertificate(c.certFile, pair.Certificate)
+		r.files = append(r.files, filechange.Replacement{Path: c.KeyFile, Content: pair.Key})
+		r.addCertificate(c.CertFile, pair.Certificate)
 	}
 	if err := r.trustSuccessor(leafOf(a.Pair().Certificate), former); err != nil {
 		return err
 	}
-	return r.disk.Failure()
+	return r.change.Failure()
 }
 
 // takeCA replaces this host's CA and certificates with those of a bundle.
@@ -158,7 +159,7 @@ func (r *renewal) trustSuccessor(successor *x509.Certificate, former []*x509.Cer
 
 // trustInKubeconfig updates the kubeconfig of this machine's users, if there is one.
 func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.Certificate) {
-	path := filepath.Join(r.dir, clientKubeconfig)
+	path := filepath.Join(r.dir, configdir.ClientKubeconfig)
 	k, err := kubeconfigfile.Load(path)
 	if err != nil {
 		return // it is one of the kubeconfigs that the operator has to replace

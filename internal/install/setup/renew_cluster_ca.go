@@ -18,6 +18,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -163,7 +164,7 @@ func (r *renewal) reportMissingCAs(c *config.Cluster, stored, given *api.Cluster
 
 // storeServer replaces the server in a kubeconfig that kuberelay has written for a cluster.
 func (r *renewal) storeServer(c *config.Cluster, k *api.Config, server *api.Cluster) error {
-	k.Clusters[entryName(c)] = server
+	k.Clusters[configdir.EntryName(c)] = server
 	text, err := clientcmd.Write(*k)
 	r.files = append(r.files, filechange.Replacement{Path: c.Kubeconfig.Path, Content: text})
 	return err

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -22,7 +23,7 @@ type comparison struct {
 	// content has the bundle's files and its configuration, by path, as this host would store them.
 	content map[string][]byte
 	damage  damage
-	// renewable is as from [renewableFiles], for the configuration that the host has afterwards.
+	// renewable is as from [configdir.RenewableFiles], for the configuration that the host has afterwards.
 	renewable map[string][]string
 
 	// updated has the receiver's files if all are those of its last update, which the sender has too.
@@ -45,7 +46,7 @@ func (r *renewal) compare(b *bundle) {
 	if warnings != nil { // with empty logs, the host keeps each content that the sender has never had
 		c.saved.Versions = new(history.Versions)
 	}
-	c.own = newVersionNotes(c.saved, r.dir, b.Config.Name, loadedVersions(r.siblings.running, r.Config))
+	c.own = newVersionNotes(c.saved, r.dir, b.Config.Name, loadedVersions(r.siblings.Running, r.Config))
 	c.sent = b.Versions.Clone()
 	c.overwrite = b.Force || b.Versions == nil || c.own.first
 	c.content = map[string][]byte{r.Config: b.Config.Content}
@@ -58,7 +59,7 @@ func (r *renewal) compare(b *bundle) {
 		c.behind = !b.Force && b.Sender.WouldUndo(own)
 		c.ahead = b.Force || !c.own.first && b.Sender.IsAheadOf(own.Position)
 		if own.IsUnchanged() {
-			c.updated = setOf(append(bundledPaths(r.dir, r.old), r.Config))
+			c.updated = setOf(append(configdir.BundledPaths(r.dir, r.old), r.Config))
 		}
 	}
 }
@@ -81,7 +82,7 @@ func (r *renewal) pathOf(name string) string {
 
 // ownLog returns the log of a file, up to the version that it has now.
 func (r *renewal) ownLog(path string) history.Log {
-	return r.own.Files[r.nameOf(path)].With(hashOfFile(path))
+	return r.own.Files[r.nameOf(path)].With(history.HashOfFile(path))
 }
 
 // isUnsent reports whether a file has a version that the sender has never had. That may be its absence.
@@ -117,7 +118,7 @@ func (r *renewal) hasEdit(path string) bool {
 // with its kubeconfig.
 func (r *renewal) wasRemoved(path string) bool {
 	if cluster, isToken := strings.CutSuffix(filepath.Base(path), ".token"); isToken {
-		path, _ = clusterFiles(r.dir, cluster)
+		path, _ = configdir.ClusterFiles(r.dir, cluster)
 	}
 	return !filestate.Exists(path) && r.isUnsent(path)
 }
@@ -125,7 +126,7 @@ func (r *renewal) wasRemoved(path string) bool {
 // hasSendersVersion reports whether a file has, or has had, the bundle's content.
 func (r *renewal) hasSendersVersion(path string) bool {
 	own := r.ownLog(path)
-	return own.Includes(r.sent.Files[r.nameOf(path)]) && own.HasContent(checksum(r.content[path]))
+	return own.Includes(r.sent.Files[r.nameOf(path)]) && own.HasContent(history.Hash(r.content[path]))
 }
 
 // whyStays says why this host's copy of a renewable file stays; "" if the bundle's replaces it. The files of one
@@ -137,7 +138,7 @@ func (r *renewal) whyStays(path string) string {
 	}
 	isChanged := func(path string) bool {
 		base := r.own.Files[r.nameOf(path)]
-		return r.content[path] != nil && base.Last().Hash != checksum(r.content[path])
+		return r.content[path] != nil && base.Last().Hash != history.Hash(r.content[path])
 	}
 	expiredHere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(filestate.Content(path)) })
 	expiredThere := slices.ContainsFunc(files, func(path string) bool { return hasExpired(r.content[path]) })

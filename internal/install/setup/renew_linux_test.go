@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/loadgen"
@@ -60,8 +61,8 @@ func newBundle(t *testing.T, file, name string) []byte {
 func serveUnderLoad(t *testing.T, file string, a *authority.Authority) (finish func()) {
 	t.Helper()
 	cfg := must(config.Load(file))
-	for _, c := range hostCertificates(cfg) {
-		write(t, c.certFile, string(must(a.Renew(must(authority.ReadChain(c.certFile))[0], time.Hour))))
+	for _, c := range configdir.HostCertificates(cfg) {
+		write(t, c.CertFile, string(must(a.Renew(must(authority.ReadChain(c.CertFile))[0], time.Hour))))
 	}
 	write(t, cfg.Credentials[0].TokenFile, accountToken("1", time.Hour))
 	cfg.Listeners = cfg.Listeners[len(cfg.Listeners)-1:]

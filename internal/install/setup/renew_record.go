@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -15,16 +16,16 @@ import (
 
 // noteOwnFiles notes the versions that this host has before the bundle is installed.
 func (r *renewal) noteOwnFiles() {
-	paths := append(bundledPaths(r.dir, r.old), r.Config)
+	paths := append(configdir.BundledPaths(r.dir, r.old), r.Config)
 	for name := range r.sent.Files {
 		paths = append(paths, r.pathOf(name))
 	}
-	routine := routineFiles(r.dir, r.old)
+	routine := configdir.RoutineFiles(r.dir, r.old)
 	for _, path := range paths {
 		name := r.nameOf(path)
 		isVersioned := filepath.IsLocal(name) && !routine[path] && (r.renewable[path] == nil || r.own.first)
 		if isVersioned && r.damage[path] == nil {
-			r.own.note(r.own.Files, name, hashOfFile(path))
+			r.own.note(r.own.Files, name, history.HashOfFile(path))
 		}
 	}
 	r.own.noteHosts(r.old.Host)
@@ -37,7 +38,7 @@ func (r *renewal) noteTakenFiles() (hasAll bool) {
 		name := r.nameOf(f.Path)
 		isSendersVersion := r.sent.Files[name] != nil && bytes.Equal(f.Content, r.content[f.Path])
 		if r.own.Files[name] != nil && !isSendersVersion {
-			r.own.Files[name] = r.own.Files[name].As(checksum(f.Content))
+			r.own.Files[name] = r.own.Files[name].As(history.Hash(f.Content))
 		}
 	}
 	if r.received.Force && r.WithConfig { // the sender has never had what it has no log of
@@ -48,10 +49,10 @@ func (r *renewal) noteTakenFiles() (hasAll bool) {
 		path := r.pathOf(name)
 		want := history.Absent
 		if content, inBundle := r.content[path]; inBundle {
-			want = checksum(content)
+			want = history.Hash(content)
 		}
 		switch {
-		case hashOfFile(path) == want:
+		case history.HashOfFile(path) == want:
 			r.own.Files[name] = r.merged(r.own.Files[name], sent).As(want)
 		case want != history.Absent && !r.hasSendersVersion(path):
 			hasAll = false
@@ -82,5 +83,5 @@ func (r *renewal) saveUpdate(b *bundle) {
 	case slices.ContainsFunc(slices.Concat(r.files, r.created), isShared) && b.Sender.History.Last().ID != next.History.Last().ID:
 		next.Partial = b.Sender.History.Last()
 	}
-	r.Warnings = append(r.Warnings, saveRecord(r.dir, secretsOwner(r.Config, r.cfg), r.saved, next)...)
+	r.Warnings = append(r.Warnings, saveRecord(r.dir, configdir.SecretsOwner(r.Config, r.cfg), r.saved, next)...)
 }

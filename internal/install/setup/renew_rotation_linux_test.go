@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -156,8 +157,8 @@ func TestAKilledRenewalCanBeRepeated(t *testing.T) {
 	for renamed := 0; ; renamed++ {
 		before := filesIn(t, dir)
 		r := &renewal{Config: second.Config, Bundle: bytes.NewReader(bundle), dir: dir}
-		r.text, r.old, _ = readConfiguration(second.Config)
-		r.cfg, r.siblings = r.old, new(siblings)
+		r.text, r.old, _ = configdir.ReadConfig(second.Config)
+		r.cfg, r.siblings = r.old, new(configdir.Siblings)
 		if err := r.fromBundle(t.Context()); err != nil {
 			t.Fatal(err)
 		}

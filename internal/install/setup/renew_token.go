@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
@@ -130,7 +131,7 @@ func (r *renewal) renewTokenFile(ctx context.Context, c *cluster, path string) (
 // other tokens are checked with them.
 func (r *renewal) ownTokenFilesFirst(admin *cluster) []string {
 	var own, others []string
-	for _, path := range tokenFiles(r.cfg) {
+	for _, path := range configdir.TokenFiles(r.cfg) {
 		if written, _ := r.clusterOfToken(admin, path); written != nil {
 			own = append(own, path)
 		} else {
@@ -169,7 +170,7 @@ func (c *cluster) issued(ctx context.Context, token claims) (ok, revoked bool, e
 // nil. same reports whether that cluster's kubeconfig has the same server and CA as c.
 func (r *renewal) clusterOfToken(c *cluster, path string) (_ *config.Cluster, same bool) {
 	for i := range r.cfg.Clusters {
-		name := entryName(&r.cfg.Clusters[i])
+		name := configdir.EntryName(&r.cfg.Clusters[i])
 		if server := generatedServer(r.cfg.Clusters[i].Kubeconfig.Path, name, path); server != nil {
 			sameCA := sharesCA(server, c.server) || len(trustedCAs(server))+len(trustedCAs(c.server)) == 0
 			return &r.cfg.Clusters[i], sameCA && kubecred.BaseURL(server.Server).String() == c.server.Server

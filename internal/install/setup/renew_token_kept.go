@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -19,11 +20,11 @@ import (
 // warnOfTokens says which tokens expire, when there is no kubeconfig to renew them with.
 func (r *renewal) warnOfTokens(ctx context.Context) {
 	for i := range r.cfg.Clusters {
-		if c := healthCredential(&r.cfg.Clusters[i]); c != nil && !c.Expires().IsZero() {
+		if c := configdir.HealthCredential(&r.cfg.Clusters[i]); c != nil && !c.Expires().IsZero() {
 			r.warn("%s %s: to replace it too, add --kubeconfig", r.cfg.Clusters[i].Kubeconfig.Path, describeExpiry(c.Expires()))
 		}
 	}
-	for _, path := range tokenFiles(r.cfg) {
+	for _, path := range configdir.TokenFiles(r.cfg) {
 		t, _ := r.readTokenFile(ctx, path) // kuberelay check reports a file that cannot be read
 		if c := t.claims(); c.Expiry != 0 {
 			r.warn("%s %s: to renew it too, add --kubeconfig with an administrator's kubeconfig",

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -17,18 +18,18 @@ import (
 
 // replace writes a new kubeconfig and token for a configured cluster. It does not edit the configuration.
 func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, e *configEdit) (err error) {
-	d := e.disk
+	d := e.Change
 	i := slices.Index(ClusterNames(r.Configuration), o.Name)
 	if i < 0 {
 		return fmt.Errorf("there is no cluster %q to replace: the configuration has %s; for a new one, leave out --replace",
 			o.Name, message.List(ClusterNames(r.Configuration)))
 	}
-	entry := entryName(&r.Configuration.Clusters[i])
-	r.Kubeconfig, r.Token = clusterFiles(filepath.Dir(r.Kubeconfig), entry)
+	entry := configdir.EntryName(&r.Configuration.Clusters[i])
+	r.Kubeconfig, r.Token = configdir.ClusterFiles(filepath.Dir(r.Kubeconfig), entry)
 	if err := r.checkReplaceable(&r.Configuration.Clusters[i], entry); err != nil {
 		return err
 	}
-	if err := e.siblings.checkOverwrite(r.Kubeconfig, r.Token); err != nil {
+	if err := e.Siblings.CheckOverwrite(r.Kubeconfig, r.Token); err != nil {
 		return err
 	}
 	c, err := o.connect()
@@ -83,7 +84,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, e *configE
 func (r *AddedCluster) checkReplaceable(served *config.Cluster, entry string) error {
 	cfg := r.Configuration
 	name := served.Name
-	if healthCredential(served) != nil {
+	if configdir.HealthCredential(served) != nil {
 		return fmt.Errorf("the cluster %s has no service account, because its users have their own credentials: "+
 			"put its new address and CA into %s, and run kuberelay renew --kubeconfig=FILE", name, served.Kubeconfig.Path)
 	}

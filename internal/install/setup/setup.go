@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -108,15 +109,12 @@ type Paths struct {
 // Lifetime is how long the token and a host's certificates are valid.
 const Lifetime = authority.HostLifetime
 
-// clientKubeconfig is the name of the kubeconfig for a machine's own users.
-const clientKubeconfig = "kubeconfig"
-
 func (o *Options) paths() Paths {
 	l := o.Layout
 	in := filepath.Join
 	return Paths{
-		Config: in(l.Config, mainConfig), Kubeconfig: in(l.Config, o.Name+".kubeconfig"), Token: in(l.Config, o.Name+".token"),
-		Certificate: in(l.Config, "tls.crt"), Key: in(l.Config, "tls.key"), ClientKubeconfig: in(l.Config, clientKubeconfig),
+		Config: in(l.Config, configdir.MainConfig), Kubeconfig: in(l.Config, o.Name+".kubeconfig"), Token: in(l.Config, o.Name+".token"),
+		Certificate: in(l.Config, "tls.crt"), Key: in(l.Config, "tls.key"), ClientKubeconfig: in(l.Config, configdir.ClientKubeconfig),
 		Authority: in(l.Config, authority.CertFile), AuthorityKey: in(l.Config, authority.KeyFile),
 		HostFile: in(l.Config, "host.yaml"), GossipKey: in(l.Config, "gossip.key"),
 		RelayCertificate: in(l.Config, "relay.crt"), RelayKey: in(l.Config, "relay.key"),
@@ -126,8 +124,8 @@ func (o *Options) paths() Paths {
 	}
 }
 
-func (p Paths) relay() certificate {
-	return certificate{certFile: p.RelayCertificate, keyFile: p.RelayKey, relay: true}
+func (p Paths) relay() configdir.Certificate {
+	return configdir.Certificate{CertFile: p.RelayCertificate, KeyFile: p.RelayKey, Relay: true}
 }
 
 // checkLoads returns an error unless kuberelay serve would accept a configuration file. The check is
@@ -289,7 +287,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 	if err := o.Print(manifests); err != nil {
 		return r, err
 	}
-	noteCreator(r.Config, operator.Current())
+	configdir.NoteCreator(r.Config, operator.Current())
 	return r, nil
 }
 
@@ -346,8 +344,8 @@ func (o *Options) writeHost(d *filechange.Change, kubeconfig []byte, r *Result) 
 	if err != nil {
 		return nil, nil, err
 	}
-	createCertificate(d, certificate{
-		certFile: r.Certificate, keyFile: r.Key, names: []string{hosts.SharedHost(o.SharedName)},
+	createCertificate(d, configdir.Certificate{
+		CertFile: r.Certificate, KeyFile: r.Key, Names: []string{hosts.SharedHost(o.SharedName)},
 	}, a, r.Host)
 	if r.Host != nil {
 		d.Public(r.HostFile, encodeHost(r.Host))

@@ -8,18 +8,14 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// startsFile maps each client to the cluster in which its kubeconfig starts, so that a later kubeconfig does not move
-// the client's commands to another cluster. It is separate from the configuration file, whose format has no
-// field for it. Every later release must be able to read it.
-const startsFile = "start-clusters.json"
-
 // startsPath returns the path of the record of each [StartCluster], which an operator may edit.
-func startsPath(dir string) string { return filepath.Join(dir, startsFile) }
+func startsPath(dir string) string { return filepath.Join(dir, configdir.StartsFile) }
 
 func readStarts(dir string) (map[string]string, error) {
 	path := startsPath(dir)
@@ -61,21 +57,21 @@ func DescribeStartEdit(dir, client, cluster string) string {
 // recordStart records a client's [StartCluster], or forgets it if cluster is "". A record stays while the original of
 // the edited file, or another instance, has a client of that name.
 func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
-	starts, err := readStarts(e.dir)
+	starts, err := readStarts(e.Path)
 	if err == nil && starts[client] != cluster {
-		if user := e.siblings.find(func(s sibling) bool { return s.mayHaveClient(client) }); user != nil && starts[client] != "" {
+		if user := e.Siblings.Find(func(s configdir.Sibling) bool { return s.MayHaveClient(client) }); user != nil && starts[client] != "" {
 			if cluster == "" {
 				return nil
 			}
 			return []string{fmt.Sprintf("%s still says that the kubeconfig of %s starts in %q, because %s has that client too: "+
-				"correct it before you issue another kubeconfig", startsPath(e.dir), client, starts[client], user.path)}
+				"correct it before you issue another kubeconfig", startsPath(e.Path), client, starts[client], user.Path)}
 		}
 		starts[client] = cluster
 		if cluster == "" {
 			delete(starts, client)
 		}
 		text, _ := json.MarshalIndent(starts, "", "  ") // strings always marshal
-		err = filechange.Save(nil, startsPath(e.dir), false, append(text, '\n'))
+		err = filechange.Save(nil, startsPath(e.Path), false, append(text, '\n'))
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("the starting cluster of %s is not updated: %v", client, err)}
@@ -85,7 +81,7 @@ func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 
 // dropUnsentStarts deletes this host's record if the sender has none, and would have sent one.
 func (r *renewal) dropUnsentStarts(b *bundle) {
-	path := filepath.Join(r.dir, startsFile)
+	path := filepath.Join(r.dir, configdir.StartsFile)
 	if b.Sender == nil || r.bundled[path] || !filestate.Exists(path) {
 		return
 	}
@@ -93,7 +89,7 @@ func (r *renewal) dropUnsentStarts(b *bundle) {
 		return
 	}
 	if err := os.Remove(path); err != nil {
-		r.warn("the sender has no %s, and this host cannot delete its own: %v", startsFile, err)
+		r.warn("the sender has no %s, and this host cannot delete its own: %v", configdir.StartsFile, err)
 		return
 	}
 	r.Changes = append(r.Changes, path+" is deleted")

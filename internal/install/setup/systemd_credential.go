@@ -2,11 +2,16 @@ package setup
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
+	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -63,4 +68,18 @@ func (c systemdCredential) loadedFrom(unit string) (path string) {
 		}
 	}
 	return path
+}
+
+// CanCheckStart reports whether a command can load a configuration's files as its daemon would. It cannot if a file
+// exists only while the service runs, or if the secrets belong to another user, who is not known to run the daemon.
+func CanCheckStart(file string, cfg *config.Configuration) bool {
+	paths := configdir.SharedFiles(cfg)
+	for _, c := range configdir.HostCertificates(cfg) {
+		paths = append(paths, c.CertFile, c.KeyFile)
+	}
+	if slices.ContainsFunc(paths, isFromSystemd) {
+		return false
+	}
+	owner := configdir.SecretsOwner(file, cfg)
+	return owner == nil || owner.UID == os.Geteuid() || daemonuser.Of(file) != nil
 }

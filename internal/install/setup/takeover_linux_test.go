@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cluster/verify"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -79,7 +80,7 @@ func TestAnUpdateLeavesNoStartingClusterOfAnOverwrittenUser(t *testing.T) {
 	in.copyKey(bastion1, bastion2)
 	in.addUser(bastion2, "unsent")
 	must(0, in.update(bastion1, true))
-	if starts := in.read(bastion2, startsFile); starts != "" {
+	if starts := in.read(bastion2, configdir.StartsFile); starts != "" {
 		t.Error(starts)
 	}
 }
@@ -269,8 +270,8 @@ func TestTheStartingClusterLastsAsLongAsItsUser(t *testing.T) {
 	if got = append(got, must(StartCluster(dir, "ci"))); fmt.Sprintf("%q", got) != `["staging" "prod" ""]` {
 		t.Errorf("%q", got)
 	}
-	write(t, filepath.Join(dir, startsFile), "{")
-	if added := must(AddUser(t.Context(), o)); !mentions(added.Warnings, startsFile) || string(filestate.Content(filepath.Join(dir, startsFile))) != "{" {
+	write(t, filepath.Join(dir, configdir.StartsFile), "{")
+	if added := must(AddUser(t.Context(), o)); !mentions(added.Warnings, configdir.StartsFile) || string(filestate.Content(filepath.Join(dir, configdir.StartsFile))) != "{" {
 		t.Errorf("a damaged file is replaced, or not named: %q", added.Warnings)
 	}
 }

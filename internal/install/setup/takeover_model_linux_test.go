@@ -7,11 +7,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 )
 
 // editedFiles are those that the property test changes, and on which the hosts have to agree.
-var editedFiles = []string{"config.yaml", "gossip.key", "prod.kubeconfig", davesFile, startsFile}
+var editedFiles = []string{"config.yaml", "gossip.key", "prod.kubeconfig", davesFile, configdir.StartsFile}
 
 // fileModel is what the test knows of one host's file, without looking at its record.
 type fileModel struct {

@@ -12,22 +12,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 )
 
-// tokenFiles returns the token files of the credentials and of the clusters' health checks, each once.
-func tokenFiles(cfg *config.Configuration) (paths []string) {
-	add := func(path string) {
-		if path != "" && !slices.Contains(paths, path) {
-			paths = append(paths, path)
-		}
-	}
-	for i := range cfg.Credentials {
-		add(cfg.Credentials[i].TokenFile)
-	}
-	for i := range cfg.Clusters {
-		add(healthTokenFile(&cfg.Clusters[i]))
-	}
-	return paths
-}
-
 // isCredentialsToken reports whether a file is the tokenFile of a configured credential.
 func isCredentialsToken(cfg *config.Configuration, path string) bool {
 	return slices.ContainsFunc(cfg.Credentials, func(c auth.CredentialConfig) bool { return c.TokenFile == path })

@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -51,7 +52,7 @@ listeners: [{name: l, address: "127.0.0.1:7000", mode: single, cluster: staging}
 			text += "}"
 		}
 		write(t, beside(added.Config, "other.yaml"), text)
-		contexts := beside(added.Config, clientKubeconfig)
+		contexts := beside(added.Config, configdir.ClientKubeconfig)
 		write(t, contexts, `{clusters: [{name: staging, cluster: {server: "https://127.0.0.1:7000"}}],
 contexts: [{name: staging, context: {cluster: staging}}]}`)
 		r := must(RemoveCluster(t.Context(), f.ClusterOptions))

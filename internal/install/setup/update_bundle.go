@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 )
@@ -28,7 +29,7 @@ type hostFiles struct {
 }
 
 func withHostFiles(ctx context.Context, configPath string, do func(hostFiles) error) error {
-	unlock, err := lockClusters(ctx, configPath)
+	unlock, err := configdir.Lock(ctx, configPath)
 	if err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ func withHostFiles(ctx context.Context, configPath string, do func(hostFiles) er
 
 // authority returns the CA, if the files may be sent.
 func (s Sender) authority(f hostFiles, running admin.Status) (*authority.Authority, error) {
-	if running.Config == nil || running.Config.FileHash != checksum(f.text) {
+	if running.Config == nil || running.Config.FileHash != history.Hash(f.text) {
 		return nil, fmt.Errorf("%s is not the file that the running kuberelay has loaded: if it has just changed, run this command again", s.Config)
 	}
 	return loadCA(s.Config, f.cfg.Host, nil)
@@ -76,7 +77,7 @@ func (s Sender) Record(ctx context.Context, asked history.State, receivers []his
 		if state.Digest != asked.Digest {
 			return errors.New("this host's files have just changed: run this command again")
 		}
-		warnings = saveRecord(dir, secretsOwner(f.path, f.cfg), saved, saved.WithHistory(state.Merge(receivers)))
+		warnings = saveRecord(dir, configdir.SecretsOwner(f.path, f.cfg), saved, saved.WithHistory(state.Merge(receivers)))
 		return nil
 	})
 	return warnings, err
@@ -120,7 +121,7 @@ func (s Sender) Bundle(ctx context.Context, running admin.Status, to hostupdate.
 
 // unsentWarnings names the shared files that the bundle lacks, because they are in another directory.
 func (b *bundle) unsentWarnings(cfg *config.Configuration) (warnings []string) {
-	shared := setOf(sharedFiles(cfg))
+	shared := setOf(configdir.SharedFiles(cfg))
 	for _, path := range b.foreignNeeds() {
 		if shared[path] {
 			warnings = append(warnings, fmt.Sprintf("%s is not sent, because it is outside %s: if it has changed, update each host's copy yourself",

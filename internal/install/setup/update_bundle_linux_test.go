@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
@@ -56,8 +57,8 @@ func TestAnUpdateThatChangesNothingSucceeds(t *testing.T) {
 	_, r := firstHost(t)
 	second := must(join(t, bundleFor(t, r.Config, "bastion-2"), t.TempDir())).Config
 	company := pki.NewAuthority("company").Issue("bastion", pki.Server("bastion-2"))
-	for _, c := range hostCertificates(must(config.Load(second))) {
-		write(t, c.certFile, string(company.PEM))
+	for _, c := range configdir.HostCertificates(must(config.Load(second))) {
+		write(t, c.CertFile, string(company.PEM))
 	}
 	renewed, err := Renew(t.Context(), RenewOptions{
 		Config: second, WithConfig: true, Bundle: bytes.NewReader(newBundle(t, r.Config, "bastion-2")),

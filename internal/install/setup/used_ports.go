@@ -10,13 +10,10 @@ import (
 	"path/filepath"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
-
-// portsFile stores [usedPorts]. It is separate from the configuration file, so that it survives manual
-// edits. Every later release must be able to read it.
-const portsFile = "ports.json"
 
 // usedPorts maps each port at which a cluster is or was served to that cluster's name. Users' kubeconfigs
 // may still point at such a port, so it must not be reused for another cluster.
@@ -26,14 +23,14 @@ type usedPorts map[int]string
 func readUsedPorts(dir string, cfg *config.Configuration) (usedPorts, error) {
 	used := usedPorts{}
 	// The record may be missing or incomplete, but the kubeconfig of the machine's users has each cluster.
-	if k, err := kubeconfigfile.Load(filepath.Join(dir, clientKubeconfig)); err == nil {
+	if k, err := kubeconfigfile.Load(filepath.Join(dir, configdir.ClientKubeconfig)); err == nil {
 		for name, c := range k.Clusters {
 			if server, err := url.Parse(c.Server); err == nil {
 				used.add(server.Host, name)
 			}
 		}
 	}
-	path := filepath.Join(dir, portsFile)
+	path := filepath.Join(dir, configdir.PortsFile)
 	var recorded usedPorts
 	text, err := textfile.Read(path)
 	if err == nil {
@@ -64,8 +61,8 @@ func (u usedPorts) addListeners(cfg *config.Configuration) {
 	}
 }
 
-// file encodes u as portsFile.
+// file encodes u as [configdir.PortsFile].
 func (u usedPorts) file() bundleFile {
 	text, _ := json.MarshalIndent(u, "", "  ") // numbers and strings always marshal
-	return bundleFile{Name: portsFile, Content: append(text, '\n')}
+	return bundleFile{Name: configdir.PortsFile, Content: append(text, '\n')}
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
@@ -29,7 +30,7 @@ func (a *addition) store(ctx context.Context) error {
 	if err := a.checkSameUser(previous); err != nil {
 		return err
 	}
-	for _, other := range Users(a.old) {
+	for _, other := range Users(a.Old) {
 		if other.Cluster != a.Cluster || other.Stored == nil {
 			continue
 		}
@@ -37,7 +38,7 @@ func (a *addition) store(ctx context.Context) error {
 			a.warn("the credential of %s is of the same user, so the cluster cannot tell the two apart", other.Name)
 		}
 	}
-	health := healthCredential(a.cluster)
+	health := configdir.HealthCredential(a.cluster)
 	if previous != nil && health != nil && health.Equal(previous) && !health.Equal(a.Stored) {
 		text, err := a.Stored.EncodeForHealthChecks(a.Cluster, server)
 		if err != nil {
@@ -52,8 +53,8 @@ func (a *addition) store(ctx context.Context) error {
 		return err
 	}
 	file := bundleFile{Name: filepath.Base(a.File), Secret: true, Content: updatedKubeconfig(a.File, text)}
-	a.files = append(a.files, putFile(a.disk, filepath.Dir(a.File), file)...)
-	return a.disk.Failure()
+	a.files = append(a.files, putFile(a.Change, filepath.Dir(a.File), file)...)
+	return a.Change.Failure()
 }
 
 // checkSameUser refuses a renewal after which the cluster would take the user for somebody else. previous is nil if
@@ -87,11 +88,11 @@ func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
 	if len(content.IsDNS1123Label(source.Namespace)) == 0 { // it is shown in a command
 		a.Namespace = source.Namespace
 	}
-	server, err := matchServer(a.old, a.cluster, source.Server)
+	server, err := matchServer(a.Old, a.cluster, source.Server)
 	if err != nil {
 		return nil, err
 	}
-	admin, err := verifyCredential(ctx, a.Stored, server, a.cluster.Servers, a.old)
+	admin, err := verifyCredential(ctx, a.Stored, server, a.cluster.Servers, a.Old)
 	if admin {
 		a.warn("the credential is an administrator's, so whoever steals it from this host controls the cluster")
 	}

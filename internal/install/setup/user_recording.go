@@ -10,8 +10,8 @@ func (a *addition) inheritRecording(grant yamledit.Node) {
 	var notice yamledit.Node // as it is written, since it may have a placeholder such as {host}
 	notices := make(map[string]bool)
 	unrecorded := false
-	for i := range a.old.Clients {
-		for j, g := range a.old.Clients[i].Grants {
+	for i := range a.Old.Clients {
+		for j, g := range a.Old.Clients[i].Grants {
 			if !a.isOrdinary(g) {
 				continue
 			}
@@ -36,10 +36,10 @@ func (a *addition) inheritRecording(grant yamledit.Node) {
 	}
 	if unrecorded {
 		a.warn("only some grants for the cluster %s record exec sessions, and the new one does: "+
-			"if %s is exempt, remove record and any recordNotice from that grant in %s", a.Cluster, a.Name, a.path)
+			"if %s is exempt, remove record and any recordNotice from that grant in %s", a.Cluster, a.Name, a.ConfigPath)
 	}
 	if len(notices) > 1 {
 		a.warn("the grants for the cluster %s differ in recordNotice, and %s gets %q: to change that, edit the new grant in %s",
-			a.Cluster, a.Name, a.RecordNotice, a.path)
+			a.Cluster, a.Name, a.RecordNotice, a.ConfigPath)
 	}
 }

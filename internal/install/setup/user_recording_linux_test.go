@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 )
 
 func TestANewGrantIsRecordedIfAnotherAtItsClusterIs(t *testing.T) {
@@ -39,7 +41,7 @@ func TestANewGrantIsRecordedIfAnotherAtItsClusterIs(t *testing.T) {
 			if mentions(added.Warnings, "record") != c.warning {
 				t.Errorf("warnings %q", added.Warnings)
 			}
-			if text, _, _ := readConfiguration(path); mentions(string(text), `bastion-1\" records`) {
+			if text, _, _ := configdir.ReadConfig(path); mentions(string(text), `bastion-1\" records`) {
 				t.Errorf("this host's name has replaced the placeholder:\n%s", text)
 			}
 		})

@@ -168,13 +168,13 @@ func findUser(cfg *config.Configuration, name string) int {
 
 // existingUser is like findUser, but says why there is no such user.
 func (e *configEdit) existingUser(name string) (int, error) {
-	i := findUser(e.old, name)
+	i := findUser(e.Old, name)
 	switch {
 	case i >= 0:
 		return i, nil
-	case hasClient(e.old, name):
+	case hasClient(e.Old, name):
 		return i, fmt.Errorf("the client %s is not one user with a Unix account, a certificate or a token: "+
-			"lock it out with kuberelay revoke, and change it in %s", name, e.path)
+			"lock it out with kuberelay revoke, and change it in %s", name, e.ConfigPath)
 	}
 	return i, fmt.Errorf("there is no user %q: kuberelay users list shows the users. "+
 		"To lock out a member of a group, use kuberelay revoke", name)
@@ -183,9 +183,9 @@ func (e *configEdit) existingUser(name string) (int, error) {
 // userToRevoke is like existingUser, but refuses a name that is one user's Unix account and another's client.
 func (e *configEdit) userToRevoke(name string) (int, error) {
 	i, err := e.existingUser(name)
-	if err == nil && e.old.Clients[i].Name != name && hasClient(e.old, name) {
+	if err == nil && e.Old.Clients[i].Name != name && hasClient(e.Old, name) {
 		err = fmt.Errorf("%s is the Unix user of the client %s, and also another client, so nothing was revoked: "+
-			"for the first, give %[2]s; for the second, rename it in %s, or use kuberelay revoke", name, e.old.Clients[i].Name, e.path)
+			"for the first, give %[2]s; for the second, rename it in %s, or use kuberelay revoke", name, e.Old.Clients[i].Name, e.ConfigPath)
 	}
 	return i, err
 }

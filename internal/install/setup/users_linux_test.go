@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
@@ -127,7 +128,7 @@ users:
 	cfg := must(config.Load(r.Config))
 	u := Users(cfg)[0]
 	if u.Credential != "user.prod.ann@CORP" || u.Policy != "everything" || u.Stored.User != "ann@example.org" ||
-		!u.Stored.Expires().Equal(expires) || healthCredential(&cfg.Clusters[0]).User != "ben" {
+		!u.Stored.Expires().Equal(expires) || configdir.HealthCredential(&cfg.Clusters[0]).User != "ben" {
 		t.Errorf("%+v", u)
 	}
 }

@@ -1,7 +1,9 @@
-package setup
+package hostbundle
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -21,15 +23,15 @@ import (
 // headers are the version and the SHA-256 of the content, and whose content is JSON. The checksum
 // detects damage; it is no signature.
 const (
-	bundleType    = "KUBERELAY HOST BUNDLE"
-	bundleVersion = 1
+	pemType       = "KUBERELAY HOST BUNDLE"
+	formatVersion = 1
 )
 
-// bundle is everything that a new host needs.
-type bundle struct {
-	Name    string       `json:"name"`
-	Address string       `json:"address"`
-	Peers   []bundlePeer `json:"peers"`
+// Bundle is everything that a new host needs.
+type Bundle struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	Peers   []Peer `json:"peers"`
 
 	// The directories that the configuration names. Only the first is required.
 	ConfigDirectory string `json:"configDirectory"`
@@ -38,10 +40,10 @@ type bundle struct {
 	StateDirectory  string `json:"stateDirectory,omitempty"`
 
 	// Config is the configuration file, and HostFile the name of the host file beside it.
-	Config   bundleFile `json:"config"`
-	HostFile string     `json:"hostFile"`
+	Config   File   `json:"config"`
+	HostFile string `json:"hostFile"`
 	// Files are the other files of the configuration's directory.
-	Files []bundleFile `json:"files"`
+	Files []File `json:"files"`
 	// Needs are the paths of files that the operator must provide.
 	Needs []string `json:"needs,omitempty"`
 
@@ -68,32 +70,41 @@ type bundle struct {
 	Author operator.Identity `json:"author,omitzero"`
 }
 
-type bundlePeer struct {
+// Peer is another host of the installation.
+type Peer struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
 }
 
-type bundleFile struct {
+// File is a file of the configuration's directory.
+type File struct {
 	Name    string `json:"name"` // relative to the configuration's directory
 	Secret  bool   `json:"secret,omitempty"`
 	Content []byte `json:"content"`
 }
 
-func (b *bundle) encode() ([]byte, error) {
+// Encode returns the text that [Read] reads.
+func (b *Bundle) Encode() ([]byte, error) {
 	content, err := json.Marshal(b)
-	headers := map[string]string{"Version": strconv.Itoa(bundleVersion), "SHA256": history.Hash(content)}
-	return pem.EncodeToMemory(&pem.Block{Type: bundleType, Headers: headers, Bytes: content}), err
+	headers := map[string]string{"Version": strconv.Itoa(formatVersion), "SHA256": checksum(content)}
+	return pem.EncodeToMemory(&pem.Block{Type: pemType, Headers: headers, Bytes: content}), err
 }
 
-var errDamaged = errors.New("the bundle is incomplete or was altered: copy it again, or write a new one with kuberelay hosts add --replace")
+func checksum(content []byte) string {
+	sum := sha256.Sum256(content)
+	return hex.EncodeToString(sum[:])
+}
 
-// readBundle reads and checks a bundle. No error quotes its content.
-func readBundle(r io.Reader) (*bundle, error) {
+// ErrDamaged means that a text begins like a bundle, but fails its checks.
+var ErrDamaged = errors.New("the bundle is incomplete or was altered: copy it again, or write a new one with kuberelay hosts add --replace")
+
+// Read reads and checks a bundle. No error quotes its content.
+func Read(r io.Reader) (*Bundle, error) {
 	text, err := bounded.File.ReadAll(r, "the bundle")
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the bundle: %w", err)
 	}
-	const begin = "-----BEGIN " + bundleType + "-----"
+	const begin = "-----BEGIN " + pemType + "-----"
 	text = bytes.TrimSpace(text)
 	if !bytes.HasPrefix(text, []byte(begin)) {
 		return nil, errors.New("this is not a bundle, or its beginning is missing: " +
@@ -101,23 +112,23 @@ func readBundle(r io.Reader) (*bundle, error) {
 	}
 	block, rest := pem.Decode(text)
 	if block == nil || len(rest) > 0 || bytes.Count(text, []byte("-----BEGIN ")) > 1 {
-		return nil, errDamaged
+		return nil, ErrDamaged
 	}
 	version, err := strconv.Atoi(block.Headers["Version"])
-	if version > bundleVersion {
+	if version > formatVersion {
 		return nil, fmt.Errorf("the bundle has format version %d, and this kuberelay reads up to version %d: install the release of the host that wrote it",
-			version, bundleVersion)
+			version, formatVersion)
 	}
-	b := new(bundle)
-	intact := err == nil && version >= 1 && block.Headers["SHA256"] == history.Hash(block.Bytes)
+	b := new(Bundle)
+	intact := err == nil && version >= 1 && block.Headers["SHA256"] == checksum(block.Bytes)
 	if !intact || json.Unmarshal(block.Bytes, b) != nil || !b.confined() {
-		return nil, errDamaged
+		return nil, ErrDamaged
 	}
 	return b, nil
 }
 
 // confined reports whether all of the bundle's files are inside their directories.
-func (b *bundle) confined() bool {
+func (b *Bundle) confined() bool {
 	for _, files := range b.Servers {
 		for name := range files {
 			if !filepath.IsLocal(name) {
@@ -130,18 +141,41 @@ func (b *bundle) confined() bool {
 			return false
 		}
 	}
-	outside := func(f bundleFile) bool { return !filepath.IsLocal(f.Name) }
+	outside := func(f File) bool { return !filepath.IsLocal(f.Name) }
 	relative := func(dir string) bool { return dir != "" && !filepath.IsAbs(dir) }
 	return filepath.IsAbs(b.ConfigDirectory) && filepath.IsLocal(b.HostFile) && !outside(b.Config) &&
 		!slices.ContainsFunc(b.Files, outside) &&
 		!slices.ContainsFunc([]string{b.RunDirectory, b.LogDirectory, b.StateDirectory}, relative)
 }
 
-// host returns the content of the new host's host file.
-func (b *bundle) host() *config.Host {
+// Host returns the content of the new host's host file.
+func (b *Bundle) Host() *config.Host {
 	h := &config.Host{Name: b.Name, Address: b.Address}
 	for _, p := range b.Peers {
 		h.Peers = append(h.Peers, config.HostPeer(p))
 	}
 	return h
+}
+
+// NameOf returns a file's name in the bundle, and false if the file is outside the configuration's directory.
+func (b *Bundle) NameOf(path string) (string, bool) {
+	name, err := filepath.Rel(b.ConfigDirectory, path)
+	return name, err == nil && filepath.IsLocal(name)
+}
+
+// Has reports whether the bundle contains a file, or lists it for the operator to provide.
+func (b *Bundle) Has(path string) bool {
+	name, _ := b.NameOf(path)
+	return slices.Contains(b.Needs, path) || slices.ContainsFunc(b.Files, func(f File) bool { return f.Name == name })
+}
+
+// ForeignNeeds returns the paths that the operator must provide, apart from those of damaged files.
+func (b *Bundle) ForeignNeeds() []string {
+	return slices.DeleteFunc(slices.Clone(b.Needs), b.LeavesOut)
+}
+
+// LeavesOut reports whether the bundle lacks a file because of damage.
+func (b *Bundle) LeavesOut(path string) bool {
+	name, _ := b.NameOf(path)
+	return slices.Contains(b.Damaged, name)
 }

@@ -85,12 +85,12 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, errors.New("no host was added: " + strings.Join(leftOut, "\n"))
 	}
 	siblings := configdir.FindSiblings(ctx, o.Config, cfg)
-	if err := cmp.Or(b.checkContexts(cfg), b.checkStarts(), siblings.CheckNotCopy("send it to another host")); err != nil {
+	if err := cmp.Or(checkContexts(b, cfg), checkStarts(b), siblings.CheckNotCopy("send it to another host")); err != nil {
 		return r, err
 	}
 	r.LeftOut = leftOut
-	b.addServers(o.Config, cfg)
-	r.Warnings = append(b.warnings(), b.addRecord()...)
+	addServers(b, o.Config, cfg)
+	r.Warnings = append(newHostWarnings(b), addRecord(b)...)
 	if _, known := o.Known[r.Host.Node()]; o.Replace && !known && !o.isMember(cfg.Host, r.Host) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("there was no host %s to replace, so it was added: if the name is mistyped, run kuberelay hosts remove %[1]s",
 			r.Host.Name))
@@ -107,13 +107,13 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, err
 	}
 	saved, _ := history.Read(b.ConfigDirectory) // addHistory warns
-	r.Warnings = append(r.Warnings, b.addHistory(files, siblings.Running)...)
-	encoded, err := b.encode()
+	r.Warnings = append(r.Warnings, addHistory(b, files, siblings.Running)...)
+	encoded, err := b.Encode()
 	if err == nil {
 		err = o.Print(encoded)
 	}
 	if err != nil {
-		saveRecord(b.ConfigDirectory, configdir.SecretsOwner(o.Config, cfg), b.record(), saved) // if it fails, so has addHistory
+		saveRecord(b.ConfigDirectory, configdir.SecretsOwner(o.Config, cfg), recordOf(b), saved) // if it fails, so has addHistory
 		return r, errors.Join(err, undo())
 	}
 	return r, nil

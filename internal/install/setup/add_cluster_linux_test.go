@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -76,7 +77,7 @@ func TestAFurtherClusterGetsPortsGrantsAndRoles(t *testing.T) {
 			t.Errorf("no %q in\n%s\n%s", want, f.prod.printed, f.staging.printed)
 		}
 	}
-	if !strings.Contains(string(must(readBundle(strings.NewReader(string(bundleFor(t, f.Config, "127.0.0.2"))))).Config.Content), "kubectl-staging") {
+	if !strings.Contains(string(must(hostbundle.Read(strings.NewReader(string(bundleFor(t, f.Config, "127.0.0.2"))))).Config.Content), "kubectl-staging") {
 		t.Error("a bundle lacks the cluster")
 	}
 }

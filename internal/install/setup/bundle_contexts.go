@@ -7,6 +7,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
 
@@ -30,8 +31,8 @@ func withKeptContext(cfg *config.Configuration, path string, content []byte) ([]
 }
 
 // contextWarnings names the kubeconfigs whose context is in doubt.
-func (b *bundle) contextWarnings(cfg *config.Configuration) (warnings []string) {
-	for _, path := range slices.DeleteFunc(cfg.KeptContexts.Kubeconfigs(), b.leavesOut) {
+func contextWarnings(b *hostbundle.Bundle, cfg *config.Configuration) (warnings []string) {
+	for _, path := range slices.DeleteFunc(cfg.KeptContexts.Kubeconfigs(), b.LeavesOut) {
 		if _, doubt := cfg.KeptContexts.Compare(path); doubt != nil {
 			warnings = append(warnings, doubt.Error())
 		}
@@ -40,13 +41,13 @@ func (b *bundle) contextWarnings(cfg *config.Configuration) (warnings []string) 
 }
 
 // checkContexts returns an error if a host that joins with the bundle may use another context than this host.
-func (b *bundle) checkContexts(cfg *config.Configuration) error {
-	for _, path := range slices.DeleteFunc(cfg.KeptContexts.Kubeconfigs(), b.leavesOut) {
+func checkContexts(b *hostbundle.Bundle, cfg *config.Configuration) error {
+	for _, path := range slices.DeleteFunc(cfg.KeptContexts.Kubeconfigs(), b.LeavesOut) {
 		difference, doubt := cfg.KeptContexts.Compare(path)
 		if doubt != nil {
 			return doubt
 		}
-		if _, inside := b.name(path); difference != nil && !inside {
+		if _, inside := b.NameOf(path); difference != nil && !inside {
 			return fmt.Errorf("%v, which a new host would use in its copy of that file: %s", difference, keptcontext.Remedy)
 		}
 	}

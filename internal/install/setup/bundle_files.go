@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/operator"
@@ -23,26 +24,26 @@ import (
 
 // emptyBundle returns a bundle for no host yet, which has only the configuration. text is the content of that file,
 // and cfg its parsed form.
-func emptyBundle(configPath string, text []byte, cfg *config.Configuration) *bundle {
-	return &bundle{
+func emptyBundle(configPath string, text []byte, cfg *config.Configuration) *hostbundle.Bundle {
+	return &hostbundle.Bundle{
 		ConfigDirectory: filepath.Dir(configPath), RunDirectory: directoryOf(cfg.Admin.ControlSocket),
 		LogDirectory: directoryOf(cfg.Audit.File), StateDirectory: directoryOf(cfg.StateFile),
-		Config:   bundleFile{Name: filepath.Base(configPath), Secret: private(configPath), Content: text},
+		Config:   hostbundle.File{Name: filepath.Base(configPath), Secret: private(configPath), Content: text},
 		HostFile: filepath.Base(cfg.HostFile),
 	}
 }
 
 // collectBundle collects the files for the host h, whose peers are given. leftOut describes the damaged files.
-func (f hostFiles) collectBundle(a *authority.Authority, h *config.Host, peers []config.HostPeer) (_ *bundle, leftOut []string, _ error) {
+func (f hostFiles) collectBundle(a *authority.Authority, h *config.Host, peers []config.HostPeer) (_ *hostbundle.Bundle, leftOut []string, _ error) {
 	b := emptyBundle(f.path, f.text, f.cfg)
 	b.Author = operator.Current().At(f.cfg.Host.Node())
 	b.Name = h.Name
 	b.Address = h.Address
 	for _, p := range peers {
-		b.Peers = append(b.Peers, bundlePeer(p))
+		b.Peers = append(b.Peers, hostbundle.Peer(p))
 	}
 	d := findDamage(f.path, f.cfg)
-	err := errors.Join(b.addCertificates(f.cfg, a, h), b.addFiles(f.cfg, a, d))
+	err := errors.Join(addCertificates(b, f.cfg, a, h), addFiles(b, f.cfg, a, d))
 	for _, name := range b.Damaged {
 		if path := filepath.Join(b.ConfigDirectory, name); d[path] != nil {
 			leftOut = append(leftOut, d.describe(path))
@@ -53,7 +54,7 @@ func (f hostFiles) collectBundle(a *authority.Authority, h *config.Host, peers [
 
 // checkStarts returns an error if the bundle lacks the record of starting clusters, because that is damaged. A receiver
 // of v0.15.0 would delete its good copy.
-func (b *bundle) checkStarts() error {
+func checkStarts(b *hostbundle.Bundle) error {
 	if !slices.Contains(b.Damaged, configdir.StartsFile) {
 		return nil
 	}
@@ -74,28 +75,16 @@ func private(path string) bool {
 	return err != nil || info.Mode().Perm()&0o004 == 0
 }
 
-// name returns a file's name in the bundle, and false if the file is outside the configuration's directory.
-func (b *bundle) name(path string) (string, bool) {
-	name, err := filepath.Rel(b.ConfigDirectory, path)
-	return name, err == nil && filepath.IsLocal(name)
-}
-
-// has reports whether the bundle contains a file, or lists it for the operator to provide.
-func (b *bundle) has(path string) bool {
-	name, _ := b.name(path)
-	return slices.Contains(b.Needs, path) || slices.ContainsFunc(b.Files, func(f bundleFile) bool { return f.Name == name })
-}
-
 // addCertificates issues the new host's certificates. If this host's certificate is from an external CA,
 // its paths go into b.Needs, for the operator to provide.
-func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authority, h *config.Host) error {
+func addCertificates(b *hostbundle.Bundle, cfg *config.Configuration, a *authority.Authority, h *config.Host) error {
 	for _, c := range configdir.HostCertificates(cfg) {
-		if b.has(c.CertFile) {
+		if b.Has(c.CertFile) {
 			continue
 		}
-		certName, certInside := b.name(c.CertFile)
-		keyName, keyInside := b.name(c.KeyFile)
-		ours := certInside && keyInside && certName != keyName && !b.has(c.KeyFile)
+		certName, certInside := b.NameOf(c.CertFile)
+		keyName, keyInside := b.NameOf(c.KeyFile)
+		ours := certInside && keyInside && certName != keyName && !b.Has(c.KeyFile)
 		if ours {
 			chain, err := authority.ReadChain(c.CertFile)
 			if err != nil {
@@ -114,14 +103,14 @@ func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authori
 		if err != nil {
 			return err
 		}
-		b.Files = append(b.Files, bundleFile{Name: certName, Content: pair.Certificate},
-			bundleFile{Name: keyName, Secret: true, Content: pair.Key})
+		b.Files = append(b.Files, hostbundle.File{Name: certName, Content: pair.Certificate},
+			hostbundle.File{Name: keyName, Secret: true, Content: pair.Key})
 	}
 	return nil
 }
 
 // addFiles adds the files that are the same on all hosts, except damaged ones. a is nil if the bundle will not be sent.
-func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d damage) error {
+func addFiles(b *hostbundle.Bundle, cfg *config.Configuration, a *authority.Authority, d damage) error {
 	hasKey := func([]byte) bool { return false }
 	if a != nil {
 		keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
@@ -130,14 +119,14 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d d
 	added := map[string]bool{"": true}
 	withKeys := configdir.VerbatimFiles(cfg)
 	for _, c := range configdir.HostCertificates(cfg) {
-		added[c.CertFile] = b.has(c.CertFile)
-		added[c.KeyFile] = b.has(c.KeyFile)
+		added[c.CertFile] = b.Has(c.CertFile)
+		added[c.KeyFile] = b.Has(c.KeyFile)
 		withKeys = append(withKeys, c.KeyFile)
 	}
 	needsKey := filestate.NewSet(withKeys)
 	unsendable := d.unsendable(b.ConfigDirectory, cfg)
 	for _, path := range configdir.BundledPaths(b.ConfigDirectory, cfg) {
-		name, inside := b.name(path)
+		name, inside := b.NameOf(path)
 		if added[path] {
 			continue
 		}
@@ -147,7 +136,7 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d d
 			continue
 		}
 		if unsendable[path] {
-			b.leaveOut(name)
+			leaveOut(b, name)
 			continue
 		}
 		content, err := bounded.ReadFile(path)
@@ -167,48 +156,37 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority, d d
 		if content, err = withKeptContext(cfg, path, content); err != nil {
 			return err
 		}
-		b.Files = append(b.Files, bundleFile{Name: name, Secret: private(path), Content: content})
+		b.Files = append(b.Files, hostbundle.File{Name: name, Secret: private(path), Content: content})
 	}
 	return nil
 }
 
 // leaveOut lists a damaged file. A receiver has to have its own copy, unless it can serve without that file.
-func (b *bundle) leaveOut(name string) {
+func leaveOut(b *hostbundle.Bundle, name string) {
 	b.Damaged = append(b.Damaged, name)
 	if name != configdir.PortsFile && name != configdir.StartsFile {
 		b.Needs = append(b.Needs, filepath.Join(b.ConfigDirectory, name))
 	}
 }
 
-// foreignNeeds returns the paths that the operator must provide, apart from those of damaged files.
-func (b *bundle) foreignNeeds() []string {
-	return slices.DeleteFunc(slices.Clone(b.Needs), b.leavesOut)
-}
-
-// leavesOut reports whether the bundle lacks a file because of damage.
-func (b *bundle) leavesOut(path string) bool {
-	name, _ := b.name(path)
-	return slices.Contains(b.Damaged, name)
-}
-
 var loopbackServer = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
 })
 
-// warnings returns what the operator has to do on the new host.
-func (b *bundle) warnings() (all []string) {
-	for _, path := range b.foreignNeeds() {
+// newHostWarnings returns what the operator has to do on the new host.
+func newHostWarnings(b *hostbundle.Bundle) (all []string) {
+	for _, path := range b.ForeignNeeds() {
 		if isFromSystemd(path) {
 			all = append(all, fmt.Sprintf("%s is not in the bundle: pass it to the new host's service with LoadCredential=", path))
 			continue
 		}
 		all = append(all, fmt.Sprintf("%s is not in the bundle: put the new host's own file at that path before you run kuberelay join", path))
 	}
-	return append(all, b.contentWarnings()...)
+	return append(all, contentWarnings(b)...)
 }
 
 // contentWarnings returns what is wrong with the bundle's files.
-func (b *bundle) contentWarnings() (all []string) {
+func contentWarnings(b *hostbundle.Bundle) (all []string) {
 	for _, f := range b.Files {
 		if embedsCAKey(f.Content) {
 			all = append(all, fmt.Sprintf("%s has a private key in certificate-authority-data, and the bundle contains it: remove the key on all hosts", f.Name))

@@ -16,17 +16,18 @@ import (
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 )
 
-// digest identifies the files of a bundle that an older copy must not replace. It leaves out what changes by routine,
+// digestOf identifies the files of a bundle that an older copy must not replace. It leaves out what changes by routine,
 // and what a receiver protects by itself: the host's certificates, and the lifetime of a cluster's token. It also
 // leaves out the peers, or a host that has missed only the join of another could not take over.
-func (b *bundle) digest(cfg *config.Configuration) string {
+func digestOf(b *hostbundle.Bundle, cfg *config.Configuration) string {
 	tokens := configdir.ClusterTokens(b.ConfigDirectory, cfg)
 	routine := configdir.RoutineFiles(b.ConfigDirectory, cfg)
 	sum := sha256.New()
 	fmt.Fprintln(sum, history.Hash(b.Config.Content))
-	for _, f := range slices.SortedFunc(slices.Values(b.Files), func(a, b bundleFile) int { return cmp.Compare(a.Name, b.Name) }) {
+	for _, f := range slices.SortedFunc(slices.Values(b.Files), func(a, b hostbundle.File) int { return cmp.Compare(a.Name, b.Name) }) {
 		path := filepath.Join(b.ConfigDirectory, f.Name)
 		if tokens[path] {
 			f.Content = withoutLifetime(f.Content)
@@ -51,10 +52,10 @@ func withoutLifetime(token []byte) []byte {
 // digest returns the [history.State.Digest] of a host.
 func (f hostFiles) digest(d damage) string {
 	b := emptyBundle(f.path, f.text, f.cfg)
-	if b.addFiles(f.cfg, nil, d) != nil {
+	if addFiles(b, f.cfg, nil, d) != nil {
 		return ""
 	}
-	return b.digest(f.cfg)
+	return digestOf(b, f.cfg)
 }
 
 // state returns the state of a host that may have lost files, which a bundle would restore.
@@ -73,11 +74,11 @@ func readRecord(dir string) (_ history.Record, warnings []string) {
 
 // addHistory records the bundle's files as an update of this host, and adds the record to the bundle. If it cannot
 // write, it adds the saved one: receivers that had the new one would refuse this host's next update. running may be nil.
-func (b *bundle) addHistory(f hostFiles, running *admin.ConfigStatus) (warnings []string) {
+func addHistory(b *hostbundle.Bundle, f hostFiles, running *admin.ConfigStatus) (warnings []string) {
 	saved, damaged := readRecord(b.ConfigDirectory)
-	digest := b.digest(f.cfg)
+	digest := digestOf(b, f.cfg)
 	notes := newVersionNotes(saved, b.ConfigDirectory, b.Config.Name, loadedVersions(running, f.path))
-	b.noteVersions(notes, f.cfg)
+	noteVersions(b, notes, f.cfg)
 	next := notes.record(saved.Position).WithHistory(history.State{Digest: digest, Position: saved.Position}.Next())
 	if warnings = saveRecord(b.ConfigDirectory, configdir.SecretsOwner(f.path, f.cfg), saved, next); warnings != nil {
 		next = history.Record{Position: saved.Position, Versions: unsavedVersions(saved.Versions, next.Versions)}
@@ -113,8 +114,8 @@ func (r *renewal) refuseOlder() error {
 		"To undo those updates on purpose, delete %s here, and try again", r.saved.LastUpdate(), filepath.Join(r.dir, history.File))
 }
 
-// record returns the sender's record, or as much of it as its release sends.
-func (b *bundle) record() history.Record {
+// recordOf returns the sender's record, or as much of it as the bundle has.
+func recordOf(b *hostbundle.Bundle) history.Record {
 	if b.Sender == nil {
 		return history.Record{}
 	}
@@ -122,8 +123,8 @@ func (b *bundle) record() history.Record {
 }
 
 // firstRecord returns the record of a host that has joined with the bundle, and has its files in dir.
-func (b *bundle) firstRecord(dir string) history.Record {
-	first := b.record()
+func firstRecord(b *hostbundle.Bundle, dir string) history.Record {
+	first := recordOf(b)
 	if first.Versions == nil {
 		return first
 	}

@@ -11,12 +11,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // addServers adds the API servers that this host has discovered, so that a new host serves while the kubeconfig's
 // server is gone.
-func (b *bundle) addServers(configPath string, cfg *config.Configuration) {
+func addServers(b *hostbundle.Bundle, configPath string, cfg *config.Configuration) {
 	if b.StateDirectory == "" {
 		return
 	}
@@ -34,7 +35,7 @@ func (b *bundle) addServers(configPath string, cfg *config.Configuration) {
 
 // installState creates the files of a new host's state directory. It keeps those of an earlier installation,
 // except for its kept contexts.
-func installState(d *filechange.Change, b *bundle, cfg *config.Configuration) {
+func installState(d *filechange.Change, b *hostbundle.Bundle, cfg *config.Configuration) {
 	dir := directoryOf(cfg.StateFile)
 	if dir == "" || !filestate.Exists(dir) {
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -17,7 +18,7 @@ import (
 // these parts, so it installs them last, and a failure is only a warning.
 
 // addRecord adds the record of the users' certificates.
-func (b *bundle) addRecord() (warnings []string) {
+func addRecord(b *hostbundle.Bundle) (warnings []string) {
 	var err error
 	if b.Certificates, err = issued.Export(b.ConfigDirectory, b.Author.Host); err != nil {
 		return []string{"the other hosts get an incomplete record of certificates: " + message.OneLine(err.Error())}
@@ -26,7 +27,7 @@ func (b *bundle) addRecord() (warnings []string) {
 }
 
 // takeRecord adds the bundle's certificates to the record in a directory.
-func (b *bundle) takeRecord(dir string) (warnings []string) {
+func takeRecord(b *hostbundle.Bundle, dir string) (warnings []string) {
 	if b.Certificates == nil { // the field is optional
 		return nil
 	}
@@ -38,8 +39,8 @@ func (b *bundle) takeRecord(dir string) (warnings []string) {
 }
 
 // prepareTakeover installs those parts of a bundle whose other files are in place.
-func (r *renewal) prepareTakeover(b *bundle) {
-	r.Warnings = append(r.Warnings, b.takeRecord(r.dir)...)
+func (r *renewal) prepareTakeover(b *hostbundle.Bundle) {
+	r.Warnings = append(r.Warnings, takeRecord(b, r.dir)...)
 	if r.WithConfig {
 		r.takePeers(b)
 		r.dropUnsentStarts(b)
@@ -54,11 +55,11 @@ func (r *renewal) prepareTakeover(b *bundle) {
 
 // takePeers replaces the peers in the host file, except those that the sender has never had. It keeps no host that is
 // known to be removed, because that must get no secrets after a takeover.
-func (r *renewal) takePeers(b *bundle) {
+func (r *renewal) takePeers(b *hostbundle.Bundle) {
 	known := admin.Status{RemovedHosts: r.RemovedHosts}
-	peers := b.host().Peers
+	peers := b.Host().Peers
 	if !b.Report { // nobody has asked this host for removals, and the bundle may be old
-		peers = hostupdate.Targets(b.host(), known)
+		peers = hostupdate.Targets(b.Host(), known)
 	}
 	for _, own := range hostupdate.Targets(r.old.Host, known) {
 		isReplaced := slices.ContainsFunc(peers, func(p config.HostPeer) bool { return p.Address == own.Address })

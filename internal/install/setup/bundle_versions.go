@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -64,7 +65,7 @@ func (n versionNotes) noteHosts(own *config.Host) {
 }
 
 // noteVersions notes the versions of the bundle's files and hosts.
-func (b *bundle) noteVersions(n versionNotes, cfg *config.Configuration) {
+func noteVersions(b *hostbundle.Bundle, n versionNotes, cfg *config.Configuration) {
 	n.note(n.Files, b.Config.Name, history.Hash(b.Config.Content))
 	routine := configdir.RoutineFiles(b.ConfigDirectory, cfg)
 	renewable := configdir.RenewableFiles(b.ConfigDirectory, cfg)

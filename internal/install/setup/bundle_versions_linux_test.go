@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 )
 
 func TestRenewedCertificatesAloneDoNotStopATakeover(t *testing.T) {
@@ -72,7 +73,7 @@ func TestTheFirstUpdateAfterAnUpgradeOverwrites(t *testing.T) {
 			t.Errorf("update %d: %v", i, err)
 		}
 	}
-	fromV015 := changeBundle(in.bundleFor2(), func(b *bundle) { b.Versions = nil })
+	fromV015 := changeBundle(in.bundleFor2(), func(b *hostbundle.Bundle) { b.Versions = nil })
 	if r := must(in.install(bastion2, fromV015)); !r.Kept.IsEmpty() || must(history.Read(in.dir)).Versions != nil {
 		t.Errorf("a bundle of v0.15.0 does not overwrite, or the host's versions outlast it: %q", r)
 	}

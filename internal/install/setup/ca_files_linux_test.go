@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
@@ -54,7 +55,7 @@ func TestABundleOmitsAnUnusedKeyInACAFile(t *testing.T) {
 			}
 			edit(t, first.Config, "\ncredentials:", added)
 			got := ""
-			for _, f := range must(readBundle(bytes.NewReader(bundleFor(t, first.Config, "bastion-2")))).Files {
+			for _, f := range must(hostbundle.Read(bytes.NewReader(bundleFor(t, first.Config, "bastion-2")))).Files {
 				if f.Name == "sso.pem" {
 					got = string(f.Content)
 				}
@@ -114,7 +115,7 @@ clusters: [{name: c, cluster: {server: "https://api.invalid", certificate-author
 				return
 			}
 			second := t.TempDir()
-			for _, f := range must(readBundle(bytes.NewReader(bundle))).Files {
+			for _, f := range must(hostbundle.Read(bytes.NewReader(bundle))).Files {
 				write(t, filepath.Join(second, f.Name), string(f.Content))
 			}
 			if got := string(filestate.Content(filepath.Join(second, "ca.pem"))); got != c.want {

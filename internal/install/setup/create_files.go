@@ -7,6 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -39,12 +40,12 @@ func createCertificate(d *filechange.Change, c configdir.Certificate, a *authori
 }
 
 // installFile creates a bundle's file in a directory.
-func installFile(d *filechange.Change, dir string, f bundleFile) {
+func installFile(d *filechange.Change, dir string, f hostbundle.File) {
 	d.Create(filepath.Join(dir, f.Name), f.Secret, f.Content)
 }
 
 // putFile is like [installFile]. If the file exists, it returns its replacement instead.
-func putFile(d *filechange.Change, dir string, f bundleFile) []filechange.Replacement {
+func putFile(d *filechange.Change, dir string, f hostbundle.File) []filechange.Replacement {
 	if path := filepath.Join(dir, f.Name); filestate.Exists(path) {
 		return []filechange.Replacement{{Path: path, Content: f.Content}}
 	}

@@ -7,6 +7,9 @@
 // [Grow] prepares an existing installation for further hosts, [Add] makes the bundle for one, [Sender] a
 // later one, and [Join] installs a bundle. Each does all of its work or leaves nothing behind.
 //
+// The commands share three packages: configdir knows an installation's files, filechange writes them, and hostbundle
+// is the format in which they reach other hosts.
+//
 // With [Options.OwnCredentials], [Run] instead keeps the kubeconfig's credential for health checks.
 //
 // [CheckLocalKubeconfig] compares the kubeconfig of a host's own users with its listeners, and [Renew] repairs it.

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/text/yamledit"
 )
 
@@ -89,7 +90,7 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	if err != nil {
 		return r, fmt.Errorf("cannot adapt the configuration, and has changed nothing: %w", err)
 	}
-	backup := bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: e.OldText}
+	backup := hostbundle.File{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: e.OldText}
 	installFile(g.change, o.Layout.Config, backup)
 	if g.change.Err() != nil {
 		return r, g.change.Err()

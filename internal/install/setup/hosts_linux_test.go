@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
@@ -188,10 +189,10 @@ func TestABundleOfVersion1IsInstalled(t *testing.T) {
 
 func TestABadBundleLeavesNothing(t *testing.T) {
 	good := must(os.ReadFile("testdata/version1.bundle"))
-	changed := func(change func(*bundle)) []byte {
-		b := must(readBundle(bytes.NewReader(good)))
+	changed := func(change func(*hostbundle.Bundle)) []byte {
+		b := must(hostbundle.Read(bytes.NewReader(good)))
 		change(b)
-		return must(b.encode())
+		return must(b.Encode())
 	}
 	lines := bytes.SplitAfter(good, []byte("\n"))
 	for name, c := range map[string]struct {
@@ -205,10 +206,10 @@ func TestABadBundleLeavesNothing(t *testing.T) {
 		"altered":          {bytes.Replace(good, lines[20], bytes.ToLower(lines[20]), 1), "incomplete or was altered"},
 		"two bundles":      {slices.Concat(good, good), "incomplete or was altered"},
 		"newer":            {bytes.Replace(good, []byte("Version: 1"), []byte("Version: 2"), 1), "install the release of the host that wrote it"},
-		"a file elsewhere": {changed(func(b *bundle) { b.Files[0].Name = "../tls.crt" }), "incomplete or was altered"},
-		"another machine":  {changed(func(b *bundle) { b.Address = "192.0.2.1" }), "is not this machine's"},
-		"an unknown field": {changed(func(b *bundle) { b.Config.Content = append(b.Config.Content, "\nlater: 1\n"...) }), "install that release"},
-		"a wrong key":      {changed(func(b *bundle) { b.Files[1].Content = b.Files[3].Content }), "would not start"},
+		"a file elsewhere": {changed(func(b *hostbundle.Bundle) { b.Files[0].Name = "../tls.crt" }), "incomplete or was altered"},
+		"another machine":  {changed(func(b *hostbundle.Bundle) { b.Address = "192.0.2.1" }), "is not this machine's"},
+		"an unknown field": {changed(func(b *hostbundle.Bundle) { b.Config.Content = append(b.Config.Content, "\nlater: 1\n"...) }), "install that release"},
+		"a wrong key":      {changed(func(b *hostbundle.Bundle) { b.Files[1].Content = b.Files[3].Content }), "would not start"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
@@ -223,15 +224,6 @@ func TestABadBundleLeavesNothing(t *testing.T) {
 	if _, err := join(t, good, dir); err == nil || !strings.Contains(err.Error(), "config.yaml exists") || !maps.Equal(before, filesIn(t, dir)) {
 		t.Errorf("a directory in use: %v", err)
 	}
-}
-
-func FuzzReadBundle(f *testing.F) {
-	f.Add(must(os.ReadFile("testdata/version1.bundle")))
-	f.Fuzz(func(t *testing.T, text []byte) {
-		if b, err := readBundle(bytes.NewReader(text)); err == nil && !b.confined() {
-			t.Errorf("accepted files outside the directory: %+v", b)
-		}
-	})
 }
 
 func TestAddRefusesAndChangesNothing(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
@@ -159,7 +160,7 @@ func (in *installation) caOf(host string) *pki.Pair {
 // withClock returns the bundle that a sender writes whose clock is ahead by an offset.
 func (in *installation) withClock(sender string, text []byte, offset time.Duration) []byte {
 	issuer := in.caOf(sender)
-	return changeBundle(text, func(b *bundle) {
+	return changeBundle(text, func(b *hostbundle.Bundle) {
 		for i, f := range b.Files {
 			if f.Name != "tls.crt" && f.Name != "relay.crt" {
 				continue

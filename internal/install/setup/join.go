@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -40,12 +41,12 @@ type Joined struct {
 
 // Join installs a bundle. After an error, the machine is as it was, or the error says what is left.
 func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
-	b, err := readBundle(o.Bundle)
+	b, err := hostbundle.Read(o.Bundle)
 	if err != nil {
 		return r, err
 	}
-	r.Host = b.host()
-	b.Needs = slices.DeleteFunc(b.Needs, func(path string) bool { return b.leavesOut(path) && usercred.IsFile(path) })
+	r.Host = b.Host()
+	b.Needs = slices.DeleteFunc(b.Needs, func(path string) bool { return b.LeavesOut(path) && usercred.IsFile(path) })
 	layout := Layout{Config: b.ConfigDirectory, Run: b.RunDirectory, Log: b.LogDirectory, State: b.StateDirectory}
 	switch {
 	case o.Dir != "":
@@ -68,7 +69,7 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	if err := filechange.CheckAbsent(paths...); err != nil {
 		return r, err
 	}
-	if err := b.checkMachine(ctx, r.Host); err != nil {
+	if err := checkMachine(ctx, b, r.Host); err != nil {
 		return r, err
 	}
 
@@ -123,8 +124,8 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		}
 	}
 	configdir.NoteCreator(r.Config, b.Author)
-	r.Warnings = slices.Concat(r.Warnings, b.takeRecord(layout.Config),
-		saveRecord(layout.Config, layout.Owner, history.Record{}, b.firstRecord(layout.Config)))
+	r.Warnings = slices.Concat(r.Warnings, takeRecord(b, layout.Config),
+		saveRecord(layout.Config, layout.Owner, history.Record{}, firstRecord(b, layout.Config)))
 	return r, nil
 }
 
@@ -135,16 +136,16 @@ func unusableConfiguration(err error) error {
 
 // checkMachine returns an error unless this machine is the one for which the bundle was made, and has the
 // files that are not in the bundle.
-func (b *bundle) checkMachine(ctx context.Context, h *config.Host) error {
+func checkMachine(ctx context.Context, b *hostbundle.Bundle, h *config.Host) error {
 	if !isLocal(ctx, h.Address) {
 		return fmt.Errorf("the bundle is for %q at the address %q, which is not this machine's: run kuberelay join there, "+
 			"or write a new bundle with kuberelay hosts add --replace --address=IP", h.Name, h.Address)
 	}
-	return b.checkNeededFiles(h)
+	return checkNeededFiles(b, h)
 }
 
 // checkNeededFiles returns an error unless this machine has the files that are not in the bundle.
-func (b *bundle) checkNeededFiles(h *config.Host) error {
+func checkNeededFiles(b *hostbundle.Bundle, h *config.Host) error {
 	var missing []error
 	for _, path := range b.Needs {
 		path = string(h.Expand([]byte(path)))

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
 )
@@ -93,7 +94,7 @@ func TestAnUpdateHasNoCurrentContextThatIsInDoubt(t *testing.T) {
 	if err != nil || !mentions(b.Warnings, first.State+".contexts") {
 		t.Fatalf("%q, %v", b.Warnings, err)
 	}
-	for _, f := range must(readBundle(bytes.NewReader(b.Text))).Files {
+	for _, f := range must(hostbundle.Read(bytes.NewReader(b.Text))).Files {
 		if strings.HasSuffix(f.Name, ".kubeconfig") && must(clientcmd.Load(f.Content)).CurrentContext != "" {
 			t.Errorf("%s has a current context", f.Name)
 		}

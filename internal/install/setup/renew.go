@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 )
 
@@ -84,7 +85,7 @@ type renewal struct {
 	change   filechange.Change
 	files    []filechange.Replacement
 	created  []filechange.Replacement // the new files of a bundle, which are in place already
-	received *bundle                  // nil without a bundle
+	received *hostbundle.Bundle       // nil without a bundle
 	bundled  map[string]bool          // the paths of all files of a bundle, and of the damaged ones that it lacks
 	comparison
 

@@ -13,13 +13,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // fromBundle takes the certificates, the credentials and the missing files from a bundle. With WithConfig, it also
 // takes the configuration, and the other files that differ. It keeps what the sender has never had.
 func (r *renewal) fromBundle(ctx context.Context) error {
-	b, err := readBundle(r.Bundle)
+	b, err := hostbundle.Read(r.Bundle)
 	if err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	}
 	r.received = b
 	r.compare(b)
-	bundled := make(map[string]bundleFile) // by path; entries are removed as they are handled
+	bundled := make(map[string]hostbundle.File) // by path; entries are removed as they are handled
 	r.bundled = make(map[string]bool)
 	for _, f := range b.Files {
 		path := filepath.Join(r.dir, f.Name)
@@ -68,7 +69,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 }
 
 // takeFiles takes all that is left in bundled after the certificates, and the configuration.
-func (r *renewal) takeFiles(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
+func (r *renewal) takeFiles(ctx context.Context, b *hostbundle.Bundle, bundled map[string]hostbundle.File) error {
 	r.renewable = configdir.RenewableFiles(r.dir, r.cfg)
 	r.noteOwnFiles()
 	if !r.WithConfig {
@@ -123,14 +124,14 @@ func setOf(paths []string) map[string]bool {
 	return set
 }
 
-func (r *renewal) create(path string, f bundleFile) {
+func (r *renewal) create(path string, f hostbundle.File) {
 	r.put(f)
 	r.created = append(r.created, filechange.Replacement{Path: path, Content: f.Content})
 	r.Changes = append(r.Changes, path+" is new")
 }
 
 // takeFile replaces a file that differs from the bundle's, unless this host has to keep it.
-func (r *renewal) takeFile(path string, f bundleFile, isToken bool) {
+func (r *renewal) takeFile(path string, f hostbundle.File, isToken bool) {
 	switch reason := r.whyStays(path); {
 	case r.hasEdit(path):
 		r.keep(path)
@@ -147,7 +148,7 @@ func (r *renewal) takeFile(path string, f bundleFile, isToken bool) {
 }
 
 // warnOfDifferences says what only WithConfig would change.
-func (r *renewal) warnOfDifferences(b *bundle, paths []string) {
+func (r *renewal) warnOfDifferences(b *hostbundle.Bundle, paths []string) {
 	if !bytes.Equal(r.text, b.Config.Content) {
 		paths = append(paths, r.Config)
 	}
@@ -166,7 +167,7 @@ func (r *renewal) warnOfDifferences(b *bundle, paths []string) {
 func (r *renewal) takesConfig() bool { return r.cfg != r.old }
 
 // takeUnderSameCA takes the certificates of a bundle whose CA this host trusts.
-func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
+func (r *renewal) takeUnderSameCA(ctx context.Context, b *hostbundle.Bundle, bundled map[string]hostbundle.File) error {
 	caFile := filepath.Join(r.dir, authority.CertFile)
 	trusted, err := authority.ReadChain(caFile)
 	if err != nil {
@@ -187,11 +188,11 @@ func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[st
 }
 
 // put creates a new file in the configuration's directory at once. An existing file is replaced by commit.
-func (r *renewal) put(f bundleFile) { r.files = append(r.files, putFile(&r.change, r.dir, f)...) }
+func (r *renewal) put(f hostbundle.File) { r.files = append(r.files, putFile(&r.change, r.dir, f)...) }
 
 // nextConfiguration returns this host's configuration if it has an edit, and otherwise the bundle's. It fails if this
 // host lacks the files or the ports that the bundle's needs.
-func (r *renewal) nextConfiguration(ctx context.Context, b *bundle) (*config.Configuration, error) {
+func (r *renewal) nextConfiguration(ctx context.Context, b *hostbundle.Bundle) (*config.Configuration, error) {
 	next, err := config.Parse(b.Config.Content, r.Config)
 	if err != nil {
 		return nil, unusableConfiguration(err)
@@ -201,7 +202,7 @@ func (r *renewal) nextConfiguration(ctx context.Context, b *bundle) (*config.Con
 		r.Kept.Clients = r.findOtherUsers(next)
 		return r.old, nil
 	}
-	if err := b.checkNeededFiles(r.cfg.Host); err != nil {
+	if err := checkNeededFiles(b, r.cfg.Host); err != nil {
 		return nil, err
 	}
 	held := ports(r.cfg)
@@ -231,7 +232,7 @@ func (r *renewal) takeConfiguration(text []byte) {
 		if private(r.Config) {
 			r.change.Private = append(r.change.Private, filepath.Join(r.dir, backup))
 		}
-		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: r.text})
+		r.put(hostbundle.File{Name: backup, Secret: private(r.Config), Content: r.text})
 		r.files = append(r.files, filechange.Replacement{Path: r.Config, Content: text})
 		r.Changes = append(r.Changes, r.Config+" is the bundle's; its previous content is in "+backup)
 	}

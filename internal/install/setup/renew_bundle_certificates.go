@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -13,7 +14,7 @@ import (
 //
 // The dates of a certificate come from the sender's clock, which may be or have been wrong. So they never replace a
 // valid certificate with an invalid one, and tell which is older only where the history cannot.
-func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x509.Certificate) error {
+func (r *renewal) takeCertificates(bundled map[string]hostbundle.File, trusted []*x509.Certificate) error {
 	var installed error // returned only if no certificate is new: an interrupted run may have installed some
 	changes := len(r.Changes)
 	for _, c := range configdir.HostCertificates(r.cfg) {

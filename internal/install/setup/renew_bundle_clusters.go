@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -19,7 +20,7 @@ import (
 
 // takeCluster installs a cluster's CAs and credential from a bundle, as renewed by renew --kubeconfig on
 // the sender. It removes the entries that it has handled from bundled.
-func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled map[string]bundleFile) error {
+func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled map[string]hostbundle.File) error {
 	healthToken := configdir.HealthTokenFile(c)
 	written := healthToken != "" || configdir.HealthCredential(c) != nil
 	current, _ := bounded.ReadFile(c.Kubeconfig.Path) // a missing file is installed later

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -93,7 +94,7 @@ func (r *renewal) fromNewCA() error {
 }
 
 // takeCA replaces this host's CA and certificates with those of a bundle.
-func (r *renewal) takeCA(bundled map[string]bundleFile) error {
+func (r *renewal) takeCA(bundled map[string]hostbundle.File) error {
 	former, err := r.formerCAs()
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -38,7 +39,7 @@ type comparison struct {
 }
 
 // compare sets the renewal's comparison, except for what depends on the configuration that is taken.
-func (r *renewal) compare(b *bundle) {
+func (r *renewal) compare(b *hostbundle.Bundle) {
 	c := &r.comparison
 	var warnings []string
 	c.saved, warnings = readRecord(r.dir)

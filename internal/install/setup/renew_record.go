@@ -9,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -69,17 +70,17 @@ func (c *comparison) merged(own, sent history.Log) history.Log {
 }
 
 // saveUpdate records what this host has taken from a bundle.
-func (r *renewal) saveUpdate(b *bundle) {
+func (r *renewal) saveUpdate(b *hostbundle.Bundle) {
 	next := r.own.record(r.saved.Position)
 	hasAll := r.noteTakenFiles()
 	isShared := func(f filechange.Replacement) bool { return b.Versions == nil || r.sent.Files[r.nameOf(f.Path)] != nil }
 	switch {
 	case r.WithConfig && b.Versions == nil: // nobody knows which versions the sender's files include
-		next = b.record()
+		next = recordOf(b)
 	case b.Sender == nil:
 		// Nor which updates.
 	case hasAll && b.Versions != nil, r.WithConfig && b.Force:
-		next.Position = b.record().Position
+		next.Position = recordOf(b).Position
 	case slices.ContainsFunc(slices.Concat(r.files, r.created), isShared) && b.Sender.History.Last().ID != next.History.Last().ID:
 		next.Partial = b.Sender.History.Last()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -67,7 +68,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, e *configE
 		return err
 	}
 	put := func(path string, content []byte) []filechange.Replacement {
-		return putFile(d, filepath.Dir(path), bundleFile{Name: filepath.Base(path), Secret: true, Content: content})
+		return putFile(d, filepath.Dir(path), hostbundle.File{Name: filepath.Base(path), Secret: true, Content: content})
 	}
 	files := slices.Concat(put(r.Kubeconfig, kubeconfig), put(r.Token, []byte(token)))
 	if d.Err() != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -80,7 +81,7 @@ func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 }
 
 // dropUnsentStarts deletes this host's record if the sender has none, and would have sent one.
-func (r *renewal) dropUnsentStarts(b *bundle) {
+func (r *renewal) dropUnsentStarts(b *hostbundle.Bundle) {
 	path := filepath.Join(r.dir, configdir.StartsFile)
 	if b.Sender == nil || r.bundled[path] || !filestate.Exists(path) {
 		return

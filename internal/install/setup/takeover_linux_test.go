@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
@@ -40,10 +41,10 @@ func (in *installation) peersOf(host string) (names []string) {
 	return names
 }
 
-func changeBundle(text []byte, change func(*bundle)) []byte {
-	b := must(readBundle(bytes.NewReader(text)))
+func changeBundle(text []byte, change func(*hostbundle.Bundle)) []byte {
+	b := must(hostbundle.Read(bytes.NewReader(text)))
 	change(b)
-	return must(b.encode())
+	return must(b.Encode())
 }
 
 func TestAHostTakesOverWithTheKeyAlone(t *testing.T) {
@@ -96,13 +97,13 @@ func TestTheSenderBecomesTheFirstPeer(t *testing.T) {
 
 func TestABundleOfARestoredHost(t *testing.T) {
 	for name, c := range map[string]struct {
-		change  func(*bundle)
+		change  func(*hostbundle.Bundle)
 		prepare func(*installation)
 		refused bool
 	}{
 		"is refused":                     {refused: true},
-		"passes by force":                {change: func(b *bundle) { b.Force = true }},
-		"passes from an earlier release": {change: func(b *bundle) { b.Sender, b.Certificates, b.Versions = nil, nil, nil }},
+		"passes by force":                {change: func(b *hostbundle.Bundle) { b.Force = true }},
+		"passes from an earlier release": {change: func(b *hostbundle.Bundle) { b.Sender, b.Certificates, b.Versions = nil, nil, nil }},
 		"passes once the history is deleted": {
 			prepare: func(in *installation) { must(0, os.Remove(in.path(bastion2, history.File))) },
 		},
@@ -225,7 +226,7 @@ func TestAHostThatCannotSaveItsPeersOrRecordIsUpdated(t *testing.T) {
 	must(0, os.RemoveAll(in.path(bastion2, issued.Directory)))
 	write(t, in.path(bastion2, issued.Directory), "")
 	in.addUser(bastion1, "ci")
-	r, err := in.install(bastion2, changeBundle(newBundle(t, in.on(bastion1), bastion2), func(b *bundle) { b.Peers = b.Peers[:1] }))
+	r, err := in.install(bastion2, changeBundle(newBundle(t, in.on(bastion1), bastion2), func(b *hostbundle.Bundle) { b.Peers = b.Peers[:1] }))
 	if err != nil || !in.hasUser(bastion2, "ci") || !mentions(r.Warnings, "cannot update the peers") || !mentions(r.Warnings, "is incomplete") {
 		t.Error(r.Warnings, err)
 	}
@@ -252,8 +253,8 @@ func TestANewHostGetsTheServersOnlyWithTheClustersUID(t *testing.T) {
 
 func TestABundleCannotWriteOutsideTheStateDirectory(t *testing.T) {
 	_, r := firstHost(t)
-	text := changeBundle(bundleFor(t, r.Config, bastion2), func(b *bundle) { b.Servers = []map[string][]byte{{"../x": nil}} })
-	if _, err := join(t, text, t.TempDir()); !errors.Is(err, errDamaged) {
+	text := changeBundle(bundleFor(t, r.Config, bastion2), func(b *hostbundle.Bundle) { b.Servers = []map[string][]byte{{"../x": nil}} })
+	if _, err := join(t, text, t.TempDir()); !errors.Is(err, hostbundle.ErrDamaged) {
 		t.Error(err)
 	}
 }

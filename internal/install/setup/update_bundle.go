@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 )
 
@@ -57,12 +58,12 @@ func (s Sender) State(ctx context.Context, running admin.Status) (state history.
 			return err
 		}
 		b := emptyBundle(f.path, f.text, f.cfg)
-		if err := b.addFiles(f.cfg, a, findDamage(f.path, f.cfg)); err != nil {
+		if err := addFiles(b, f.cfg, a, findDamage(f.path, f.cfg)); err != nil {
 			return err
 		}
 		var saved history.Record
 		saved, warnings = readRecord(b.ConfigDirectory)
-		state = history.State{Digest: b.digest(f.cfg), Position: saved.Position}
+		state = history.State{Digest: digestOf(b, f.cfg), Position: saved.Position}
 		return nil
 	})
 	return state, warnings, err
@@ -103,7 +104,7 @@ func (s Sender) Bundle(ctx context.Context, running admin.Status, to hostupdate.
 		host := &config.Host{Name: to.Name, Address: f.cfg.Host.Peers[i].Address}
 		b, leftOut, err := f.collectBundle(a, host, slices.DeleteFunc(slices.Clone(to.Peers), isTarget))
 		if err == nil && !to.Keeps {
-			err = b.checkStarts()
+			err = checkStarts(b)
 		}
 		if err != nil {
 			return err
@@ -111,18 +112,18 @@ func (s Sender) Bundle(ctx context.Context, running admin.Status, to hostupdate.
 		b.Force = to.Force
 		b.Report = true
 		result.LeftOut = leftOut
-		result.Warnings = slices.Concat(b.unsentWarnings(f.cfg), b.contextWarnings(f.cfg), b.contentWarnings(), b.addRecord(),
-			b.addHistory(f, running.Config))
-		result.Text, err = b.encode()
+		result.Warnings = slices.Concat(unsentWarnings(b, f.cfg), contextWarnings(b, f.cfg), contentWarnings(b), addRecord(b),
+			addHistory(b, f, running.Config))
+		result.Text, err = b.Encode()
 		return err
 	})
 	return result, err
 }
 
 // unsentWarnings names the shared files that the bundle lacks, because they are in another directory.
-func (b *bundle) unsentWarnings(cfg *config.Configuration) (warnings []string) {
+func unsentWarnings(b *hostbundle.Bundle, cfg *config.Configuration) (warnings []string) {
 	shared := setOf(configdir.SharedFiles(cfg))
-	for _, path := range b.foreignNeeds() {
+	for _, path := range b.ForeignNeeds() {
 		if shared[path] {
 			warnings = append(warnings, fmt.Sprintf("%s is not sent, because it is outside %s: if it has changed, update each host's copy yourself",
 				path, b.ConfigDirectory))

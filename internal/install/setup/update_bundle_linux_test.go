@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/history"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/install/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
@@ -23,7 +24,7 @@ func TestAnUpdateAddsNoHostAndSendsOnlyTheLoadedFile(t *testing.T) {
 	before, cfg := h.files(t), must(config.Load(r.Config))
 	sender, running := Sender{r.Config}, loneProcess(cfg.FileHash).status()
 	to := hostupdate.Receiver{Name: "bastion-2", Peers: []config.HostPeer{{Name: "bastion-1"}, cfg.Host.Peers[0]}}
-	if b := must(readBundle(bytes.NewReader(must(sender.Bundle(t.Context(), running, to)).Text))); b.Address != "127.0.0.2" || len(b.Peers) != 1 {
+	if b := must(hostbundle.Read(bytes.NewReader(must(sender.Bundle(t.Context(), running, to)).Text))); b.Address != "127.0.0.2" || len(b.Peers) != 1 {
 		t.Errorf("the bundle is for %s, with the peers %v", b.Address, b.Peers)
 	}
 	if _, err := sender.Bundle(t.Context(), running, hostupdate.Receiver{Name: "bastion-3"}); !mentions(err, "bastion-3 is no longer in") {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/kube/kubeconfigfile"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -62,7 +63,7 @@ func (u usedPorts) addListeners(cfg *config.Configuration) {
 }
 
 // file encodes u as [configdir.PortsFile].
-func (u usedPorts) file() bundleFile {
+func (u usedPorts) file() hostbundle.File {
 	text, _ := json.MarshalIndent(u, "", "  ") // numbers and strings always marshal
-	return bundleFile{Name: configdir.PortsFile, Content: append(text, '\n')}
+	return hostbundle.File{Name: configdir.PortsFile, Content: append(text, '\n')}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/install/filechange"
+	"github.com/kuberelay/kuberelay/internal/install/hostbundle"
 	"github.com/kuberelay/kuberelay/internal/install/kubecred"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
@@ -52,7 +53,7 @@ func (a *addition) store(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	file := bundleFile{Name: filepath.Base(a.File), Secret: true, Content: updatedKubeconfig(a.File, text)}
+	file := hostbundle.File{Name: filepath.Base(a.File), Secret: true, Content: updatedKubeconfig(a.File, text)}
 	a.files = append(a.files, putFile(a.Change, filepath.Dir(a.File), file)...)
 	return a.Change.Failure()
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
-	"github.com/kuberelay/kuberelay/internal/install/setup"
+	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
@@ -28,13 +28,13 @@ func ClientNames(c *config.Configuration) (names []string) {
 }
 
 // ServiceUser returns the user that the package runs kuberelay as; nil if there is none.
-func ServiceUser() *setup.Owner {
+func ServiceUser() *filechange.Owner {
 	// Named waits for a slow directory service. If the user were missed, root would own the service's secrets.
 	u, err := daemonuser.Named(context.Background(), fileperm.ServiceUser)
 	if err != nil {
 		return nil
 	}
-	return &setup.Owner{UID: u.UID, GID: u.GID}
+	return &filechange.Owner{UID: u.UID, GID: u.GID}
 }
 
 // packaged reports whether file is the configuration that the packaged systemd unit uses.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/internal/install/configdir"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -19,8 +20,8 @@ func ReloadUnlessCopy(ctx context.Context, s command.Streams, file, original str
 	return nil
 }
 
-// undecidedError returns an error if a removal from the configuration in file has left secrets that may be unused.
-func undecidedError(d configdir.Deletion, file string) error {
+// UndecidedError returns an error if a removal from the configuration in file has left secrets that may be unused.
+func UndecidedError(d configdir.Deletion, file string) error {
 	if len(d.Undecided) == 0 {
 		return nil
 	}

@@ -23,8 +23,6 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/doctor"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/install/daemonuser"
-	"github.com/kuberelay/kuberelay/internal/install/filechange"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/install/socketunit"
 	"github.com/kuberelay/kuberelay/internal/os/accounts"
@@ -226,18 +224,8 @@ func packagedLayout() setup.Layout {
 	}
 }
 
-// serviceUser returns the user that the package runs kuberelay as; nil if there is none.
-func serviceUser() *filechange.Owner {
-	// Named waits for a slow directory service. If the user were missed, root would own the service's secrets.
-	u, err := daemonuser.Named(context.Background(), fileperm.ServiceUser)
-	if err != nil {
-		return nil
-	}
-	return &filechange.Owner{UID: u.UID, GID: u.GID}
-}
-
 func (f *initFlags) run(cmd *cobra.Command, s command.Streams) error {
-	restore, err := logErrorsOnly(s)
+	restore, err := command.LogErrorsOnly(s)
 	if err != nil {
 		return err
 	}

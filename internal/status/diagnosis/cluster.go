@@ -85,7 +85,7 @@ func (r *report) outageRemedy(c admin.ClusterStatus) string {
 const unrecognized = "unrecognized"
 
 func causeOf(u admin.UpstreamStatus) cause.Cause {
-	if u.Cause == "" && u.State != "READY" {
+	if u.Cause == "" && u.State != admin.StateReady {
 		return unrecognized
 	}
 	return cause.Cause(u.Cause)

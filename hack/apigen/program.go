@@ -22,7 +22,9 @@ const (
 func is[T any](T) {}`
 	sameHelper = `// same requires that two pointers have one type, which this package cannot name.
 func same[T any](_, _ *T) {}`
-	entryHelper = `func entry[M ~map[K]V, K comparable, V any](*M) *struct{ Key K; Value V } { return nil }`
+	entryHelper = `func entry[M ~map[K]V, K comparable, V any](*M) *struct{ Key K; Value V } {
+	return nil
+}`
 )
 
 // program collects the source of the generated program.
@@ -70,7 +72,7 @@ func (p *program) signatureHelper(sig *types.Signature) string {
 		params[in-1] = "..." + params[in-1]
 		fields[in-1] = fmt.Sprintf("T%d []T%[1]d", in-1)
 	}
-	declaration := fmt.Sprintf("func %s[%s any](func(%s) (%s)) *struct{ %s } { return nil }",
+	declaration := fmt.Sprintf("func %s[%s any](func(%s) (%s)) *struct{ %s } {\n\treturn nil\n}",
 		name, strings.Join(all, ", "), strings.Join(params, ", "), strings.Join(all[in:], ", "), strings.Join(fields, "; "))
 	p.helpers[declaration] = true
 	return name

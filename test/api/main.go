@@ -1057,7 +1057,9 @@ func in1out0[T0 any](func(T0)) *struct{ T0 T0 } { return nil }
 func in1out1[T0, T1 any](func(T0) T1) *struct {
 	T0 T0
 	T1 T1
-} { return nil }
+} {
+	return nil
+}
 
 type untyped_int int
 

@@ -52,7 +52,6 @@ func (t *Template) For(person string, groups []string) (*As, error) {
 		}
 	}
 	if len(u.Groups) > maxGroups {
-		// kuberelay doctor splits this text as it does the Message of an identify.Refusal.
 		return nil, &message.AdviceError{
 			Problem: fmt.Sprintf("the person is in more than %d groups that are passed on", maxGroups),
 			Advice:  "ask an administrator to allow fewer",

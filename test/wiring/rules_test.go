@@ -310,7 +310,7 @@ var rules = []rule{
 	},
 	{
 		"a reload replaces a changed credential", "daemon.TestGaugesEndWithWhatTheyDescribe",
-		"daemon/builder.go", with("reflect.DeepEqual(kept.config, c)", "true"),
+		"daemon/builder.go", with("kept.config.Equal(c)", "true"),
 	},
 	{
 		"a reload replaces a replaced cluster's tokens", "daemon.TestSharedServiceAccountTokenStaysInItsCluster",

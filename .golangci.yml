@@ -88,7 +88,7 @@ linters:
       - path: ^proxy/accesscontrol/single_gates\.go$
         linters: [gosec]
         text: G710 # The redirect is to a path of this host: target.FuzzPath holds that.
-      - path: ^internal/proxy/(forward|resume)/
+      - path: ^proxy/(forward|resume)/
         linters: [bodyclose] # An attempt's response is closed by attempt.discard or by whoever passes it on.
       - path: ^internal/http/httpclient/call\.go$
         linters: [bodyclose] # Whoever takes the call's result closes its response.
@@ -119,7 +119,7 @@ linters:
       - path: ^health/transport\.go$
         linters: [gosec]
         text: G125 # The path is that of a health check, and no client chooses it.
-      - path: ^cli/doctor_table\.go$
+      - path: ^cli/internal/operatecmd/doctor_table\.go$
         linters: [gosec]
         text: G602 # A condition before the index keeps it in range.
       - path: ^internal/workstation/login/cache\.go$

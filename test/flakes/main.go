@@ -1,7 +1,7 @@
 // Command flakes finds tests that fail only sometimes. It repeats the tests in the given folders,
 // and shares a time budget equally among them, so that quick tests repeat most:
 //
-//	flakes -time=5m -tags=slow -run=Reload daemon internal/proxy/...
+//	flakes -time=5m -tags=slow -run=Reload daemon proxy/...
 //
 // A process runs only one test, so that a crash or a leak is attributed to it. Several processes
 // run at once, and are each other's load.

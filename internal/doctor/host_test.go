@@ -202,15 +202,16 @@ func TestTheProcessThatRuns(t *testing.T) {
 		"a change waits for a restart": {admin.Status{Version: "v1", Config: &admin.ConfigStatus{NeedRestart: []string{"admin.address"}}}, true, "ok process of process\nwarning in-force of process\n"},
 		"the last reload was refused":  {admin.Status{Version: "v1", Config: &admin.ConfigStatus{LastReload: &admin.ReloadStatus{Error: "a\nb"}}}, true, "ok process of process\nfailed in-force of process\n"},
 		"it is an older one":           {admin.Status{Version: "v0"}, false, "ok process of process\nwarning process of process\n"},
-		"a cluster is not served": {admin.Status{Version: "v1", Clusters: []admin.ClusterStatus{{Name: "prod", Reason: "DOWN"}}, Credentials: []admin.CredentialStatus{{Name: "c", Error: "e"}}}, false,
+		"a cluster is not served": {admin.Status{Version: "v1", Clusters: []admin.ClusterStatus{{Name: "prod", Reason: "DOWN"}}, Credentials: []admin.CredentialStatus{{Name: "c", Error: "e", Cause: "credential-not-renewed"}}}, false,
 			"ok process of process\nfailed served of process\nfailed credentials of process\n"},
 		"the webhook fails": {admin.Status{Version: "v1", WebhookError: "status 404"}, false,
 			"ok process of process\nwarning webhook of process\n"},
 		"audit events are lost": {admin.Status{Version: "v1", Audit: &admin.AuditStatus{Error: "file too large"}}, false,
 			"ok process of process\nfailed recording of process\n"},
 		"peers are in trouble": {admin.Status{Version: "v1", Isolated: true, IsolatedReason: "2 of 2", Config: &admin.ConfigStatus{Hash: "x"}, Peers: []admin.PeerStatus{
-			{Name: "b", State: "dead"}, {Name: "c", State: "alive", UDP: "blocked", ConfigHash: "y"}}}, false,
-			"ok process of process\nwarning in-force of process\nwarning same-configuration of peer c\nfailed gossip of peer c\nfailed gossip of peer b\nfailed isolation of peers\n"},
+			{Name: "b", State: "dead"}, {Name: "c", State: "alive", UDP: "blocked", ConfigHash: "y"}},
+			AbsentPeers: []admin.AbsentPeer{{Name: "b", Reason: "no response", Remedy: "start it"}}}, false,
+			"ok process of process\nwarning in-force of process\nfailed gossip of peer b\nwarning same-configuration of peer c\nfailed gossip of peer c\nfailed isolation of peers\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, f := brokered(t, &reviews{})

@@ -43,11 +43,11 @@ func TestWhetherShellsCanBeRecorded(t *testing.T) {
 
 func TestEachFailureToRecordHasItsAdvice(t *testing.T) {
 	for failure, want := range map[admin.RecordingStatus]string{
-		{Cause: "missing", Error: "any wording"}:            "put the directory back",
-		{Cause: "quota", Error: "any wording"}:              "lower recording.minAge",
-		{Cause: "locked", Error: "any wording"}:             "stop the other process",
-		{Error: "write /s/.probe: no space left on device"}: "free some space",
-		{Error: "open /s/.probe: permission denied"}:        "let kuberelay's user write",
+		{Cause: "missing", Error: "any wording"}:     "put the directory back",
+		{Cause: "quota", Error: "any wording"}:       "lower recording.minAge",
+		{Cause: "locked", Error: "any wording"}:      "stop the other process",
+		{Cause: "space", Error: "any wording"}:       "free some space",
+		{Error: "open /s/.probe: permission denied"}: "let kuberelay's user write",
 	} {
 		if found := new(doctor).statusFindings(admin.Status{Recording: &failure}); !strings.Contains(found[0].Do, want) {
 			t.Errorf("%+v: %+v, want %q", failure, found, want)

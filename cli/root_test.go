@@ -196,7 +196,7 @@ var kubectlProxyFlags = map[string][2]string{
 
 func proxyCommand(t *testing.T) *cobra.Command {
 	t.Helper()
-	cmd, _, err := newCommand("kuberelay", command.Streams{os.Stdout, os.Stderr}).Find([]string{"proxy"})
+	cmd, _, err := newCommand("kuberelay", command.Streams{Out: os.Stdout, Err: os.Stderr}).Find([]string{"proxy"})
 	if err != nil {
 		t.Fatal(err)
 	}

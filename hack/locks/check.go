@@ -50,7 +50,7 @@ func (p *program) check(allowed []operation) []finding {
 					if _, unlocks := p.exits[call.Common().StaticCallee()].releases[mutex]; unlocks {
 						continue // the helper is checked by itself
 					}
-					r := finding{position: p.ssa.Fset.Position(call.Pos()), function: short(f.String()), held: mutex, way: p.way(e, s)}
+					r := finding{position: p.ssa.Fset.Position(call.Pos()), function: short(f.String()), held: mutex, way: p.way(s)}
 					switch {
 					case e.hook != "":
 						r.hook, r.does, r.why = true, "calls "+e.hook, "that func comes from another package and may take any lock"
@@ -105,7 +105,7 @@ func (p *program) under(f *ssa.Function, call ssa.CallInstruction) outcome {
 }
 
 // way lists the calls that lead to an effect.
-func (p *program) way(e effect, s step) []string {
+func (p *program) way(s step) []string {
 	var lines []string
 	for {
 		at := p.ssa.Fset.Position(s.at)
@@ -114,8 +114,7 @@ func (p *program) way(e effect, s step) []string {
 			return append(lines, line)
 		}
 		lines = append(lines, line+" "+short(s.next.String()))
-		e = s.then
-		s = p.effects[s.next][e]
+		s = p.effects[s.next][s.then]
 		if len(lines) > 50 {
 			return lines
 		}

@@ -12,7 +12,9 @@
 //   - funcs that go through channels, and reflection;
 //   - waits other than for a mutex: channels, wait groups, conditions.
 //
-// Usage: go run ./locks DIRECTORY [PACKAGES]
+// Usage:
+//
+//	go run ./locks DIRECTORY [PACKAGES]
 package main
 
 import (

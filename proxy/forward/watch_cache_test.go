@@ -24,8 +24,11 @@ func TestListsThatStartWatchCachesAreBounded(t *testing.T) {
 		ready := func() []upstream.Ready {
 			mu.Lock()
 			defer mu.Unlock()
-			return []upstream.Ready{{&upstream.Upstream{ID: "a"}, 0}, {&upstream.Upstream{ID: "b"}, restarts},
-				{&upstream.Upstream{ID: "c"}, 0}}
+			return []upstream.Ready{
+				{Upstream: &upstream.Upstream{ID: "a"}},
+				{Upstream: &upstream.Upstream{ID: "b"}, Restarts: restarts},
+				{Upstream: &upstream.Upstream{ID: "c"}},
+			}
 		}
 		watch := func() (end func()) {
 			return caches.add(&cacheUser{groupResource{"example.org", "things"}, "a",

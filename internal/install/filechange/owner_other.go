@@ -4,5 +4,5 @@ package filechange
 
 import "io/fs"
 
-// ownerOf returns nil: files have no numeric owner on this system.
-func ownerOf(fs.FileInfo) *Owner { return nil }
+// OwnerOf returns nil: files have no numeric owner on this system.
+func OwnerOf(fs.FileInfo) *Owner { return nil }

@@ -163,9 +163,9 @@ func TestJoinUsesTheDirectoriesOfTheFirstHost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	owner := &filechange.Owner{os.Getuid(), os.Getgid()}
+	owner := &filechange.Owner{UID: os.Getuid(), GID: os.Getgid()}
 	if os.Getuid() == 0 {
-		owner = &filechange.Owner{1234, 1234}
+		owner = &filechange.Owner{UID: 1234, GID: 1234}
 	}
 	r := must(Join(t.Context(), JoinOptions{Bundle: bytes.NewReader(bundle), Packaged: Layout{Config: h.Layout.Config, Owner: owner}, ForClients: h.ForClients}))
 	if r.Config != first.Config || len(r.Host.Directories) > 0 {

@@ -124,7 +124,7 @@ func TestANamedServiceAccountIsShared(t *testing.T) {
 	h := newHost(t)
 	h.api.Handle("POST "+accounts, fakeapi.Text(409, "{}"))
 	h.api.Handle("GET "+account, fakeapi.Text(200, `{"metadata":{"labels":{"a":"b","app.kubernetes.io/managed-by":"kuberelay"}}}`))
-	h.Layout.Owner = &filechange.Owner{os.Getuid(), os.Getgid()}
+	h.Layout.Owner = &filechange.Owner{UID: os.Getuid(), GID: os.Getgid()}
 	if r, err := h.run(t); err != nil || !strings.Contains(strings.Join(r.Warnings, ""), "replace its roles") {
 		t.Errorf("%+v, %v", r, err)
 	}

@@ -269,9 +269,10 @@ func TestHostsOfTwoReleases(t *testing.T) {
 	if code, _, body, err := first.byToken(s.alice).request(http.MethodGet, "/api/v1/pods?limit=1", ""); code != http.StatusOK {
 		t.Errorf("a read through the peer: HTTP %d %v %s", code, err, body)
 	}
-	old.awaitStatus("word that "+nodeName(first.index)+" does not reach a server", 20*time.Second, func(status meshStatus) bool {
+	old.awaitStatus("word that "+nodeName(first.index)+" reaches a server only through a peer", 20*time.Second, func(status meshStatus) bool {
 		return slices.ContainsFunc(status.Peers, func(p meshPeer) bool {
-			return p.Name == nodeName(first.index) && slices.ContainsFunc(p.Observations, func(o struct{ Upstream, State string }) bool { return o.State == "DOWN" })
+			relayed := func(o struct{ Upstream, State, Through string }) bool { return o.Through != "" }
+			return p.Name == nodeName(first.index) && slices.ContainsFunc(p.Observations, relayed)
 		})
 	})
 	old.awaitAllReady(old.setup.upstreams, 20*time.Second)

@@ -172,7 +172,7 @@ type meshPeer struct {
 	Name, State, UDP string
 	Self             bool
 	KeyIDs           []string
-	Observations     []struct{ Upstream, State string }
+	Observations     []struct{ Upstream, State, Through string }
 }
 
 // meshStatus contains the fields of a node's status that the tests check.

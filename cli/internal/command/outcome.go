@@ -24,9 +24,7 @@ func ExplainRollback(err error) error {
 // WriteOutcome writes warnings, and then what was done, to standard error. The change is made by then, so
 // a closed output is no failure, and must not keep the command from its remaining steps.
 func WriteOutcome(s Streams, warnings []string, text string) {
-	for _, warning := range warnings {
-		fmt.Fprintln(s.Err, "warning: "+warning)
-	}
+	PrintWarnings(s, warnings)
 	fmt.Fprint(s.Err, text)
 }
 

@@ -192,7 +192,9 @@ func TestPeopleOfTheSystem(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var notified atomic.Bool
-		go u.Follow(ctx, func() *Directory { return d }, func() { notified.Store(true) })
+		var current atomic.Pointer[Directory]
+		current.Store(d)
+		go u.Follow(ctx, current.Load, func() { notified.Store(true) })
 		refresh := func() {
 			<-time.After(30 * time.Second)
 			if synctest.Wait(); !notified.Swap(false) {
@@ -200,6 +202,7 @@ func TestPeopleOfTheSystem(t *testing.T) {
 			}
 			if next, changes := d.Renewed(u); len(changes) > 0 {
 				d = next
+				current.Store(d)
 			}
 		}
 		has(map[uint32]member{2001: inGroups("ann", "users"), 2002: inGroups("ben", "dev")})

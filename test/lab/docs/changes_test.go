@@ -22,7 +22,7 @@ import (
 
 // changesPage takes place on two hosts with two clusters. It comes last, because it deletes the
 // service accounts of all installations.
-const changesPage = "docs/changes.md"
+const changesPage = "docs/recovery.md"
 
 // changeChecks are the steps of testdata/changes.sh, each after the block that has a text.
 var changeChecks = []struct{ after, step string }{

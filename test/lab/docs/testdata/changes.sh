@@ -1,5 +1,5 @@
 #!/bin/bash
-# changes.sh STEP: sets up the service of docs/changes.md, or checks what one of its recipes has done.
+# changes.sh STEP: sets up the service of docs/recovery.md, or checks what one of its recipes has done.
 # It runs on the first host. See changes_test.go.
 set -euxo pipefail
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -25,9 +26,10 @@ const (
 	userAgent = "User-Agent: " + agent
 )
 
-// sender always has one request in flight.
+// sender has at most one request in flight.
 type sender struct {
-	exchange func() error // sends a request, and checks its response
+	exchange  func() error         // sends a request, and checks its response
+	nextPause func() time.Duration // the time to wait before a request; nil: none
 
 	latencies []time.Duration
 	errors    int64
@@ -56,6 +58,7 @@ func runLoad(args []string) error {
 	fs.IntVar(&w.upload, "upload", 0, "bytes in the body of a PUT; 0: send a GET")
 	fs.IntVar(&w.connections, "connections", 1, "connections")
 	fs.IntVar(&w.streams, "streams", 0, "requests at once on each connection of client-go; 0: use HTTP/1.1")
+	fs.DurationVar(&w.pause, "pause", 0, "mean time between a response and the next request")
 	warmUp := fs.Duration("warm-up", 0, "time before counting begins")
 	duration := fs.Duration("duration", time.Second, "time of counting")
 	if err := fs.Parse(args); err != nil {
@@ -68,7 +71,7 @@ func runLoad(args []string) error {
 			return err
 		}
 		for range max(w.streams, 1) {
-			senders = append(senders, &sender{exchange: exchange})
+			senders = append(senders, &sender{exchange: exchange, nextPause: pauses(w.pause, len(senders))})
 		}
 	}
 	if err := prime(senders); err != nil {
@@ -146,6 +149,9 @@ func (c *client) secure(certFile, bearer string) error {
 // ends between begin and end. An error ends the sender's work.
 func (c *sender) work(begin, end time.Time) {
 	for {
+		if c.nextPause != nil {
+			pause(context.Background(), c.nextPause())
+		}
 		start := time.Now()
 		if start.After(end) {
 			return

@@ -169,6 +169,7 @@ func originHandler() http.Handler {
 	mux := http.NewServeMux()
 	all := documents()
 	maps.Copy(all, kubectlDocuments())
+	all[steadyPath] = all[smallPath]
 	for path, body := range all {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			h := w.Header()
@@ -179,6 +180,9 @@ func originHandler() http.Handler {
 			if r.Header.Get("Authorization") != "Bearer "+token {
 				w.WriteHeader(http.StatusUnauthorized)
 				return
+			}
+			if path == steadyPath {
+				pause(r.Context(), responseTime)
 			}
 			_, _ = w.Write(body)
 		})

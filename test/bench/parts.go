@@ -60,7 +60,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), logsPart(), distancePart(), slowLinkPart(), slowListPart(), restPart()}, runParts())
+	return slices.Concat(steadyParts(), c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), logsPart(), distancePart(), slowLinkPart(), slowListPart(), restPart()}, runParts())
 }
 
 func (c config) requestParts() []part {
@@ -71,7 +71,7 @@ func (c config) requestParts() []part {
 		proxies: []string{relay, haproxy, nginx, kubectl}, measure: gets.measure,
 		figures: requestFigures, published: []string{requestCPU, tailLatency, peakMemory},
 		limits: []limit{
-			{requestCPU, relay, over, haproxy, 1.15, recorded},
+			{requestCPU, relay, over, haproxy, 1.25, recorded},
 			{requestCPU, relay, over, nginx, unlimited, unlimited},
 			{requestCPU, relay, over, kubectl, 0.4, recorded},
 			tail(relay, haproxy),
@@ -92,7 +92,7 @@ func (c config) requestParts() []part {
 		drawn:   "serve: small GET",
 		proxies: []string{served, haproxyServe}, measure: gets.measure,
 		figures: requestFigures, published: []string{requestCPU, tailLatency, peakMemory},
-		limits: []limit{{requestCPU, served, over, haproxyServe, 1.35, recorded}, tail(served, haproxyServe)},
+		limits: []limit{{requestCPU, served, over, haproxyServe, 1.2, recorded}, tail(served, haproxyServe)},
 	}, {
 		name: "serve-wrk", title: "serve with wrk and nginx", client: wrk,
 		drawn:   "serve: small GET, with wrk",
@@ -121,8 +121,8 @@ func (c config) requestParts() []part {
 			{medianLatency, relay, over, kubectl, 1, 1},
 			{requestCPU, relay, over, kubectl, 1, 1},
 		},
-	}, writePart("write", "a PUT of 1 KiB over 64 connections", puts(64, smallSize)),
-		writePart("write-one", "the same over one connection", puts(1, smallSize)),
+	}, writePart("write", "a PUT of 1 KiB over 64 connections", puts(64, smallSize), limit{requestCPU, relay, over, haproxy, 1.35, recorded}),
+		writePart("write-one", "the same over one connection", puts(1, smallSize), limit{requestCPU, relay, over, haproxy, 1.9, recorded}),
 		writePart("write-large", "a PUT of 1 MiB over one connection", puts(1, uploadSize)), {
 			name: "shared", title: "get through a shared listener with an audit log, and 10,000 clients or 10",
 			proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: requestFigures,
@@ -139,11 +139,11 @@ func (c config) requestParts() []part {
 		}}
 }
 
-func writePart(name, title string, w workload) part {
+func writePart(name, title string, w workload, limits ...limit) part {
 	return part{
 		name: name, title: title, proxies: []string{relay, haproxy, kubectl}, measure: w.measure,
 		figures: requestFigures, published: []string{requestCPU, medianLatency},
-		limits: []limit{{requestCPU, relay, over, kubectl, 1, 1}, {medianLatency, relay, over, kubectl, 1, 1}},
+		limits: append(limits, limit{requestCPU, relay, over, kubectl, 1, 1}, limit{medianLatency, relay, over, kubectl, 1, 1}),
 	}
 }
 

@@ -16,9 +16,10 @@ import (
 type workload struct {
 	path        string
 	connections int
-	streams     int // requests at once on each connection of HTTP/2; 0: HTTP/1.1
-	size        int // of the response's body, bytes
-	upload      int // bytes in the body of a PUT over HTTP/1.1; 0 makes the request a GET
+	streams     int           // requests at once on each connection of HTTP/2; 0: HTTP/1.1
+	size        int           // of the response's body, bytes
+	upload      int           // bytes in the body of a PUT over HTTP/1.1; 0 makes the request a GET
+	pause       time.Duration // mean time between a response and the next request
 }
 
 var (
@@ -63,7 +64,7 @@ func (w workload) measure(ctx context.Context, env environment, p *proxy) ([]flo
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "load",
 		"-address", p.addr, "-path", w.path, "-size", strconv.Itoa(w.size), "-connections", strconv.Itoa(w.connections),
-		"-upload", strconv.Itoa(w.upload),
+		"-upload", strconv.Itoa(w.upload), "-pause", w.pause.String(),
 		"-streams", strconv.Itoa(w.streams), "-warm-up", env.warmUp.String(), "-duration", env.duration.String())
 	if p.tls != nil {
 		cmd.Args = append(cmd.Args, "-certificate", env.origin.certFile, "-token", p.token)

@@ -92,14 +92,31 @@ func TestEveryReleaseHasItsNotes(t *testing.T) {
 	if len(releases) == 0 || !slices.EqualFunc(releases, sections, func(a, b []string) bool { return a[1] == b[1] }) {
 		t.Errorf("hack/releases.txt has the releases\n%q, and CHANGELOG.md\n%q", releases, sections)
 	}
-	var kinds []string
-	for _, heading := range regexp.MustCompile(`(?m)^(##|###) (.*)$`).FindAllStringSubmatch(changelog, -1) {
-		level, title := heading[1], heading[2]
-		if level == "##" {
-			release, _, _ := strings.Cut(title, " ")
-			kinds = []string{"Added", "Changed", "Fixed", "Security", "Upgrading to " + release}
-		} else if !slices.Contains(kinds, title) {
-			t.Errorf("CHANGELOG.md has the heading %q, want one of %q", title, kinds)
+}
+
+// Operators read the steps of each release that they pass, and hack/release-notes.sh publishes them.
+func TestEveryReleaseBeginsWithItsUpgradeSteps(t *testing.T) {
+	kinds := []string{"Security", "Added", "Changed", "Fixed"}
+	for _, section := range strings.Split(readPage(t, "CHANGELOG.md"), "\n## ")[1:] {
+		release, _, _ := strings.Cut(section, "\n")
+		parts := strings.Split(section, "\n### ")[1:]
+		if len(parts) == 0 || !strings.HasPrefix(parts[0], "Upgrade steps\n") {
+			t.Errorf("%s does not begin with ### Upgrade steps", release)
+			continue
+		}
+		for _, part := range parts[1:] {
+			if title, _, _ := strings.Cut(part, "\n"); !slices.Contains(kinds, title) {
+				t.Errorf("%s has the heading %q, want one of %q", release, title, kinds)
+			}
+		}
+		if strings.Index(parts[0], "\n#### Security\n") > strings.Index(parts[0], "\n#### ") {
+			t.Errorf("%s has other steps before those for security", release)
+		}
+		for line := range strings.Lines(parts[0]) {
+			isStep := strings.HasPrefix(line, "- **If** ") && strings.Contains(line, ", because ")
+			if strings.HasPrefix(line, "- ") && !isStep {
+				t.Errorf("%s has a step that is not \"**If** condition, do action, because consequence\":\n%s", release, line)
+			}
 		}
 	}
 }

@@ -244,8 +244,15 @@ func TestTheVersionFollowsTheLastRelease(t *testing.T) {
 
 func TestReleaseNotesAreTheChangelogsSection(t *testing.T) {
 	c := newCheckout(t, "hack/release-notes.sh")
-	c.write("CHANGELOG.md", "# Changelog\n\n## Unreleased\n\n- next\n\n## v1.2.0 (2026-01-02)\n\n### Added\n\n- [a](a.md#b) [c](https://example.org)\n\n## v1.1.0 (2026-01-01)\n\n- old\n")
-	c.expect("hack/release-notes.sh v1.2.0", true, `^### Added\n\n- \[a\]\(https://\S+/blob/v1\.2\.0/a\.md#b\) \[c\]\(https://example\.org\)\n\nSee `)
-	c.expect("hack/release-notes.sh v1.3.0-rc1", true, `^- next\n\nSee `)
+	c.write("CHANGELOG.md", "# Changelog\n\n"+
+		"## Unreleased\n\n### Upgrade steps\n\nNone.\n\n"+
+		"## v1.2.0 (2026-01-02)\n\n### Upgrade steps\n\n#### Security\n\n- **If** [x](#y)\n\n"+
+		"### Added\n\n- [a](a.md#b) [c](https://example.org)\n\n"+
+		"## v1.1.0 (2026-01-01)\n\n### Added\n\n- old\n")
+	c.expect("hack/release-notes.sh v1.2.0", true,
+		`^### Upgrade steps\n\n#### Security\n\n- \*\*If\*\* \[x\]\(https://\S+/blob/v1\.2\.0/CHANGELOG\.md#y\)\n\n`+
+			`### Added\n\n- \[a\]\(https://\S+/blob/v1\.2\.0/a\.md#b\) \[c\]\(https://example\.org\)\n\nSee `)
+	c.expect("hack/release-notes.sh v1.3.0-rc1", true, `^### Upgrade steps\n\nNone\.\n\nSee `)
+	c.expect("hack/release-notes.sh v1.1.0", false, `^error: "## v1.1.0" in CHANGELOG.md does not begin with "### Upgrade steps"`)
 	c.expect("hack/release-notes.sh v1.3.0", false, `^error: CHANGELOG.md has nothing under "## v1.3.0"`)
 }

@@ -54,23 +54,23 @@ func output(t *testing.T, system string) string {
 	return seen
 }
 
-func TestTheOutputIsTheREADMEs(t *testing.T) {
-	readme, err := os.ReadFile("../../README.md")
+func TestTheQuickStartShowsTheOutput(t *testing.T) {
+	page, err := os.ReadFile("../../docs/start.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, block, _ := strings.Cut(string(readme), "\n$ make try\n")
+	_, block, _ := strings.Cut(string(page), "\n$ make try\n")
 	block, _, _ = strings.Cut(block, "```")
 	failover, steps, _ := strings.Cut(block, "...\n")
 	if !strings.Contains(failover, "kill API server") || strings.Count(steps, "\n") != 4 {
-		t.Fatal("the README does not show a failover and four steps after $ make try")
+		t.Fatal("the quick start does not show a failover and four steps after $ make try")
 	}
 	// A hedged read changes the counts, which each step has judged by itself.
 	counts := regexp.MustCompile(`\b[1-9]\d?\b`)
 	seen := output(t, runtime.GOOS)
 	hasSteps := strings.Contains(counts.ReplaceAllString(seen, "N"), counts.ReplaceAllString(steps, "N"))
 	if !strings.Contains(seen, failover) || hasSteps != (runtime.GOOS == "linux") {
-		t.Errorf("the README shows\n%s\nbut the output is\n%s", block, seen)
+		t.Errorf("the quick start shows\n%s\nbut the output is\n%s", block, seen)
 	}
 }
 

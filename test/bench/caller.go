@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
@@ -16,6 +17,7 @@ import (
 type caller struct {
 	proxy     *proxy
 	transport *http.Transport
+	header    http.Header // further fields of each request
 }
 
 func (p *proxy) caller() *caller {
@@ -35,6 +37,7 @@ func (c *caller) open(ctx context.Context, method, path string, body []byte) (io
 		return nil, err
 	}
 	r.Host = c.proxy.host
+	maps.Copy(r.Header, c.header)
 	if c.proxy.tls != nil {
 		r.URL.Scheme = "https"
 	}

@@ -42,6 +42,9 @@ const (
 func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 	single := func(program string, origins int, more ...string) (*proxy, error) {
 		args := append([]string{"proxy", "--kubeconfig", e.kubeconfig, "--port", "0"}, more...)
+		if e.tunneling {
+			args = append(args, "--reject-paths=^$") // the default rejects exec
+		}
 		if origins > 1 {
 			args = append(args, "--servers", strings.Join(e.servers(origins), ","))
 		}
@@ -88,6 +91,8 @@ func (e environment) start(ctx context.Context, name string) (*proxy, error) {
 		return e.startPassing(ctx, name)
 	case webSocket, webSocketRecorded, webSocketEncrypted, overSPDY, overSPDYRecorded:
 		return e.startForShells(ctx, name)
+	case servedMetrics:
+		return e.startForScrapes(ctx)
 	case plainKubectl, underRun:
 		return &proxy{command: e.getPods(name)}, nil
 	case inShell:
@@ -120,7 +125,7 @@ func (c config) needs(program string) bool {
 // programsOf returns the programs that a candidate runs.
 func programsOf(name string) []string {
 	switch strings.TrimSuffix(name, multiplexing) {
-	case haproxy, haproxyServe, haproxyHTTP2, haproxyTCP:
+	case haproxy, haproxyServe, haproxyHTTP2, haproxyTCP, haproxyMetrics:
 		return []string{haproxy}
 	case kubectl, plainKubectl:
 		return []string{kubectl}

@@ -79,7 +79,7 @@ func (c config) selected() []part {
 			continue
 		}
 		for _, name := range c.with {
-			if !p.variants && !p.commands && !slices.Contains(p.proxies, name) {
+			if !p.variants && !p.commands && !p.exporters && !slices.Contains(p.proxies, name) {
 				p.proxies = append(p.proxies, name)
 			}
 		}
@@ -107,7 +107,9 @@ func (p part) run(ctx context.Context, env environment) (*table, error) {
 	if p.link && !inNamespace() {
 		return t, env.runInNamespace(ctx, t)
 	}
-	env.subject, env.watching = p.proxies[0], p.figures[0] != requestCPU
+	env.subject = p.proxies[0]
+	env.tunneling = p.figures[0] == tunnelCPU
+	env.watching = p.figures[0] != requestCPU && !env.tunneling
 	if p.client != "" {
 		if isMissing(nginx) || isMissing(p.client) {
 			return t, nil // as for a missing proxy: the limits are reported as not measured

@@ -190,7 +190,8 @@ func originHandler() http.Handler {
 	mux.HandleFunc("/api/v1/namespaces/large/", serveLarge)
 	mux.HandleFunc(compressiblePath, serveCompressible)
 	mux.HandleFunc(echoPath, serveEcho)
-	mux.HandleFunc(execPath, serveExec)
+	mux.Handle(execPath, execHandler(terminal.run))
+	handleTunnels(mux)
 	mux.HandleFunc("GET "+loggingPods+"{name}", serveEndedPod)
 	mux.HandleFunc("GET "+loggingPods+"{name}/log", serveLog)
 	var watches atomic.Int64

@@ -43,8 +43,8 @@ func (r *result) writePage(file string, parts []part) error {
 
 // The candidates that stand in the page's columns for kuberelay and HAProxy.
 var (
-	ours   = []string{relay, served, multiplexed, passthrough}
-	theirs = []string{haproxy, haproxyServe, haproxyHTTP2, haproxyTCP}
+	ours   = []string{relay, served, multiplexed, passthrough, servedMetrics}
+	theirs = []string{haproxy, haproxyServe, haproxyHTTP2, haproxyTCP, haproxyMetrics}
 )
 
 // further has the page's names of the candidates in its last column.

@@ -42,6 +42,8 @@ type part struct {
 	linkRate int
 	// commands says that the candidates are commands instead of proxies: -with adds none.
 	commands bool
+	// exporters says that the candidates serve metrics instead of proxying: -with adds none.
+	exporters bool
 	// variants says that the proxies are set up for this part alone: -with adds
 	// none, and the page has a table with a row for each.
 	variants bool
@@ -60,7 +62,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(steadyParts(), c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), logsPart(), distancePart(), slowLinkPart(), slowListPart(), restPart()}, runParts())
+	return slices.Concat(steadyParts(), c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), tunnelParts(), scrapeParts(), []part{shellsPart(), logsPart(), distancePart(), slowLinkPart(), slowListPart(), restPart()}, runParts())
 }
 
 func (c config) requestParts() []part {

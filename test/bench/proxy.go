@@ -66,6 +66,8 @@ type environment struct {
 	near            *environment // the same without the distance; nil if there is none
 	rested          rested       // nil except in the part "rest"
 	watching        bool         // the part is about watches
+	tunneling       bool         // the part is about exec or port-forward
+	metricsAddress  string       // of an installation; "": it has none
 	subject         string       // the part's first candidate, which -before runs with the earlier program
 	tokenClients    int          // further clients of serve: see tokenOf
 	variables       []string     // further environment variables of serve, and of runCommand

@@ -151,12 +151,16 @@ func (e environment) startReference(ctx context.Context, name string) (*proxy, e
 		format, cmd = nginxConfig, exec.CommandContext(ctx, program, "-p", e.dir, "-e", "stderr", "-c", configFile)
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // a kill would leave the workers
 	}
+	if name == haproxyMetrics {
+		format = exporterConfig
+	}
 	name, multiplexes := strings.CutSuffix(name, multiplexing)
 	serves := name == haproxyServe || name == haproxyHTTP2
 	var text bytes.Buffer
 	err = format.Execute(&text, map[string]any{
 		"Dir": e.dir, "Address": addr, "Origins": e.origin.addrs[:e.origins], "OriginName": originName, "CA": caFile, "Token": token,
 		"Serve": serves, "Certificate": e.origin.certFile, "ClientToken": clientToken, "Watches": e.watching, "Multiplexes": multiplexes,
+		"Clusters": scrapedClusters,
 	})
 	if err := errors.Join(err, os.WriteFile(caFile, e.origin.ca, 0o644), os.WriteFile(configFile, text.Bytes(), 0o600)); err != nil {
 		return nil, err

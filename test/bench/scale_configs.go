@@ -57,7 +57,7 @@ func (n installation) save(e environment) (string, error) {
 		list("clients", n.clients...)
 	}
 	list("listeners", n.listeners...)
-	fmt.Fprintf(&text, "admin: {controlSocket: %q}\n%s", e.scaleSocket(), n.sections)
+	fmt.Fprintf(&text, "admin: {controlSocket: %q, metricsAddress: %q}\n%s", e.scaleSocket(), e.metricsAddress, n.sections)
 	return e.scaleConfig(), os.WriteFile(e.scaleConfig(), []byte(text.String()), 0o600)
 }
 

@@ -46,16 +46,7 @@ type shell struct {
 
 // openShell starts a shell, which ends with ctx at the latest.
 func openShell(ctx context.Context, config *rest.Config, spdy bool) (*shell, error) {
-	target, err := url.Parse(config.Host + execPath + "?command=sh&container=app&stdin=true&stdout=true&tty=true")
-	if err != nil {
-		return nil, err
-	}
-	var executor remotecommand.Executor
-	if spdy {
-		executor, err = remotecommand.NewSPDYExecutor(config, http.MethodPost, target)
-	} else {
-		executor, err = remotecommand.NewWebSocketExecutor(config, http.MethodGet, target.String())
-	}
+	executor, err := newExecutor(config, execPath+"?command=sh&container=app&stdin=true&stdout=true&tty=true", spdy)
 	if err != nil {
 		return nil, err
 	}
@@ -70,6 +61,18 @@ func openShell(ctx context.Context, config *rest.Config, spdy bool) (*shell, err
 		_ = keys.Close()
 	}()
 	return s, nil
+}
+
+// newExecutor returns kubectl's client for an exec, over SPDY or else over WebSocket.
+func newExecutor(config *rest.Config, path string, spdy bool) (remotecommand.Executor, error) {
+	if !spdy {
+		return remotecommand.NewWebSocketExecutor(config, http.MethodGet, config.Host+path)
+	}
+	target, err := url.Parse(config.Host + path)
+	if err != nil {
+		return nil, err
+	}
+	return remotecommand.NewSPDYExecutor(config, http.MethodPost, target)
 }
 
 // Next returns the terminal's size once.

@@ -21,7 +21,11 @@ const (
 	keyExit  = '\x04' // ends the shell
 )
 
-const bulkSize = 256 << 10
+const (
+	bulkSize = 256 << 10
+	// copySize is the most that a pod sends in one frame: the buffer of io.Copy in a container runtime.
+	copySize = 32 << 10
+)
 
 var shellOutput = map[byte][]byte{keyEnter: logLines(512), keyBulk: logLines(bulkSize)}
 
@@ -44,25 +48,27 @@ func answerTo(key byte) []byte {
 	return []byte{key}
 }
 
-// terminal is the server's end of an exec with stdin and a terminal.
+// terminal is the server's end of an exec with stdin. Only an exec with a TTY uses resize.
 type terminal struct {
 	stdin, resize  io.Reader
 	stdout, status io.Writer
 }
 
-// serveExec upgrades with the API server's libraries, and runs the shell.
-func serveExec(w http.ResponseWriter, r *http.Request) {
-	switch {
-	case r.Header.Get("Authorization") != "Bearer "+token:
-		w.WriteHeader(http.StatusUnauthorized)
-	case wsstream.IsWebSocketRequest(r):
-		serveWebSocket(w, r)
-	default:
-		serveSPDY(w, r)
+// execHandler upgrades with the API server's libraries, and runs a command.
+func execHandler(run func(terminal)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Header.Get("Authorization") != "Bearer "+token:
+			w.WriteHeader(http.StatusUnauthorized)
+		case wsstream.IsWebSocketRequest(r):
+			serveWebSocket(w, r, run)
+		default:
+			serveSPDY(w, r, run)
+		}
 	}
 }
 
-func serveWebSocket(w http.ResponseWriter, r *http.Request) {
+func serveWebSocket(w http.ResponseWriter, r *http.Request, run func(terminal)) {
 	conn := wsstream.NewConn(map[string]wsstream.ChannelProtocolConfig{remotecommand.StreamProtocolV5Name: {
 		Binary:   true,
 		Channels: []wsstream.ChannelType{wsstream.ReadChannel, wsstream.WriteChannel, wsstream.IgnoreChannel, wsstream.WriteChannel, wsstream.ReadChannel},
@@ -72,41 +78,64 @@ func serveWebSocket(w http.ResponseWriter, r *http.Request) {
 		return // the client has the reason
 	}
 	defer func() { _ = conn.Close() }()
-	terminal{
+	run(terminal{
 		stdin: streams[remotecommand.StreamStdIn], resize: streams[remotecommand.StreamResize],
 		stdout: streams[remotecommand.StreamStdOut], status: streams[remotecommand.StreamErr],
-	}.run()
+	})
 }
 
-func serveSPDY(w http.ResponseWriter, r *http.Request) {
-	if _, err := httpstream.Handshake(r, w, []string{remotecommand.StreamProtocolV4Name}); err != nil {
-		return // the client has the reason
-	}
-	const expected = 4 // error, stdin, stdout, resize
-	type opening struct {
-		stream  httpstream.Stream
-		replied <-chan struct{}
-	}
-	opened := make(chan opening, expected)
-	conn := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, replied <-chan struct{}) error {
-		opened <- opening{s, replied}
-		return nil
-	})
+func serveSPDY(w http.ResponseWriter, r *http.Request, run func(terminal)) {
+	const expected = 4 // error, stdin, stdout, and resize or stderr
+	opened := make(openedStreams, expected)
+	conn := upgradeToSPDY(w, r, remotecommand.StreamProtocolV4Name, opened.add)
 	if conn == nil {
 		return
 	}
 	defer func() { _ = conn.Close() }()
+	if streams := opened.await(conn); streams != nil {
+		run(terminal{stdin: streams["stdin"], resize: streams["resize"], stdout: streams["stdout"], status: streams["error"]})
+	}
+}
+
+// upgradeToSPDY returns nil after a failure, of which the client has the reason.
+func upgradeToSPDY(w http.ResponseWriter, r *http.Request, protocol string, opened httpstream.NewStreamHandler) httpstream.Connection {
+	if _, err := httpstream.Handshake(r, w, []string{protocol}); err != nil {
+		return nil
+	}
+	return spdy.NewResponseUpgrader().UpgradeResponse(w, r, opened)
+}
+
+// openedStreams collects a client's streams. Its capacity is the number that the client will open.
+type openedStreams chan openedStream
+
+type openedStream struct {
+	stream  httpstream.Stream
+	replied <-chan struct{}
+}
+
+func (o openedStreams) add(s httpstream.Stream, replied <-chan struct{}) error {
+	o <- openedStream{s, replied}
+	return nil
+}
+
+// await returns all streams by their type; nil if the connection ends first.
+func (o openedStreams) await(conn httpstream.Connection) map[string]httpstream.Stream {
 	streams := make(map[string]httpstream.Stream)
-	for range expected {
+	for range cap(o) {
 		select {
-		case o := <-opened:
-			<-o.replied
-			streams[o.stream.Headers().Get("Streamtype")] = o.stream
+		case next := <-o:
+			<-next.replied
+			streams[next.stream.Headers().Get("Streamtype")] = next.stream
 		case <-conn.CloseChan():
-			return
+			return nil
 		}
 	}
-	terminal{stdin: streams["stdin"], resize: streams["resize"], stdout: streams["stdout"], status: streams["error"]}.run()
+	return streams
+}
+
+// succeed sends the exit status 0.
+func (t terminal) succeed() {
+	_, _ = io.WriteString(t.status, `{"metadata":{},"status":"Success"}`)
 }
 
 // run answers keys until keyExit, or until the client is gone.
@@ -118,10 +147,10 @@ func (t terminal) run() {
 			return
 		}
 		if key[0] == keyExit {
-			_, _ = io.WriteString(t.status, `{"metadata":{},"status":"Success"}`)
+			t.succeed()
 			return
 		}
-		for chunk := range slices.Chunk(answerTo(key[0]), 32<<10) { // as io.Copy in a container runtime
+		for chunk := range slices.Chunk(answerTo(key[0]), copySize) {
 			if _, err := t.stdout.Write(chunk); err != nil {
 				return
 			}

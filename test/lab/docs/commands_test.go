@@ -72,7 +72,7 @@ func TestDocumentedCommands(t *testing.T) {
 // read follows a whole document, in new terminals.
 func (r *reader) read(ctx context.Context, t *testing.T, d document) {
 	r.terminals, r.machines = map[string]*shell{}, nil
-	if d.file == service || d.file == changesPage {
+	if d.file == service || d.file == recoveryPage {
 		r.machines = &machines{box: r.box}
 		defer func() { check(t, r.machines.stop(ctx)) }()
 		check(t, r.machines.start(ctx))
@@ -81,7 +81,7 @@ func (r *reader) read(ctx context.Context, t *testing.T, d document) {
 		check(t, r.box.giveKubeconfigs(ctx))
 	}
 	var changed *changes
-	if d.file == changesPage {
+	if d.file == recoveryPage {
 		changed = startChanges(ctx, t, r)
 		defer changed.finish(t)
 	}

@@ -117,11 +117,11 @@ func documents(t *testing.T) (all []document) {
 	check(t, err)
 	files := slices.Clone(order)
 	for _, f := range found {
-		if name := "docs/" + filepath.Base(f); !slices.Contains(files, name) && name != changesPage {
+		if name := "docs/" + filepath.Base(f); !slices.Contains(files, name) && name != recoveryPage {
 			files = append(files, name)
 		}
 	}
-	for _, file := range append(files, changesPage) {
+	for _, file := range append(files, recoveryPage) {
 		text, err := os.ReadFile(filepath.Join("../../..", file))
 		check(t, err)
 		bs, err := blocks(file, string(text))

@@ -29,12 +29,16 @@ var placements = []placement{
 	{certificatesPage, "Rotate a compromised CA", service, "Remove a host"},
 	{certificatesPage, "Rotate the gossip key", service, "Add hosts to a single-host installation"},
 	{revokePage, "Block a user or program", "docs/operate.md", "Logs"},
-	{revokePage, "Offboard a member of a group", changesPage, "Reconnect a rebuilt or moved cluster"},
-	{usersPage, "Add a group", changesPage, "Reconnect a rebuilt or moved cluster"},
+	{"docs/start.md", "Run a shell or one command", "docs/start.md", "4. Test a failover"}, // while the kubeconfig's server is alive
+	{clustersPage, "Reconnect a rebuilt or moved cluster", recoveryPage, "Keep a copy of the CA key"},
+	{clustersPage, "Remove a cluster", recoveryPage, "Keep a copy of the CA key"},
+	{revokePage, "Offboard a member of a group", recoveryPage, "Reconnect a rebuilt or moved cluster"},
+	{usersPage, "Add a group", recoveryPage, "Reconnect a rebuilt or moved cluster"},
 }
 
 const (
 	certificatesPage = "docs/certificates.md"
+	clustersPage     = "docs/clusters.md"
 	revokePage       = "docs/revoke.md"
 	tutorialPage     = "docs/tutorial.md"
 )

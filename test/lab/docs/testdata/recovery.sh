@@ -1,6 +1,6 @@
 #!/bin/bash
-# changes.sh STEP: sets up the service of docs/recovery.md, or checks what one of its recipes has done.
-# It runs on the first host. See changes_test.go.
+# recovery.sh STEP: sets up the installation of docs/recovery.md and docs/clusters.md, or checks what one of their recipes has done.
+# It runs on the first host. See recovery_test.go.
 set -euxo pipefail
 
 first=bastion-1.example.org second=bastion-2.example.org

@@ -20,11 +20,11 @@ import (
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// changesPage takes place on two hosts with two clusters. It comes last, because it deletes the
+// recoveryPage takes place on two hosts with two clusters. It comes last, because it deletes the
 // service accounts of all installations.
-const changesPage = "docs/recovery.md"
+const recoveryPage = "docs/recovery.md"
 
-// changeChecks are the steps of testdata/changes.sh, each after the block that has a text.
+// changeChecks are the steps of testdata/recovery.sh, each after the block that has a text.
 var changeChecks = []struct{ after, step string }{
 	{"kuberelay revoke", "left"}, {"--group=support", "group"}, {"staging --replace", "rebuilt"}, {"clusters remove", "retired"},
 	{"tar -xzf", "restored"}, {"kuberelay join", "replaced"}, {"host.yaml", "renamed"}, {"next.yaml", "alone"}, {"delete -A", "uninstalled"},
@@ -87,8 +87,8 @@ func (c *changes) startIssuer(t *testing.T) string {
 }
 
 func (c *changes) step(ctx context.Context, t *testing.T, arguments string) error {
-	script := filepath.Join(c.machines.bin, "..", "changes.sh")
-	return c.do(ctx, t, block{file: "changes.sh", kind: "sh", lines: []string{script + " " + arguments}})
+	script := filepath.Join(c.machines.bin, "..", "recovery.sh")
+	return c.do(ctx, t, block{file: "recovery.sh", kind: "sh", lines: []string{script + " " + arguments}})
 }
 
 // after checks the effect of a block that was just run.

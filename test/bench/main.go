@@ -96,7 +96,7 @@ func parseFlags(args []string) (config, error) {
 	fs.Func("with", "further `proxies` for every part, comma-separated: "+strings.Join(candidates, ", "), someOf(candidates, &c.with))
 	fs.IntVar(&c.rounds, "rounds", 5, "rounds that each part has at least; slow parts have fewer")
 	fs.DurationVar(&c.patience, "patience", time.Minute, "how long a part may go on with further rounds, until its ratios are precise")
-	fs.DurationVar(&c.duration, "duration", 600*time.Millisecond, "of one measurement (with wrk three times that, in whole seconds), or of the soak")
+	fs.DurationVar(&c.duration, "duration", 600*time.Millisecond, "of one measurement (with wrk three times that, in whole seconds; for a steady load five times), or of the soak")
 	fs.DurationVar(&c.warmUp, "warm-up", 200*time.Millisecond, "before each measurement")
 	fs.IntVar(&c.origins, "origins", 3, "origins; kubectl proxy can use only the first")
 	fs.BoolVar(&c.check, "check", false, "exit with status 1 when a limit is exceeded")

@@ -42,10 +42,15 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages found in docs: %v", err)
 	}
-	listed := linkTargets(index, readPage(t, index))
+	// A page that is only a variant of another is reached from there.
+	listedIn := map[string]string{"docs/test-servers.md": "docs/start.md"}
 	for _, page := range pages {
-		if page != index && !slices.Contains(listed, page) {
-			t.Errorf("%s does not link to %s", index, page)
+		list, variant := listedIn[page]
+		if !variant {
+			list = index
+		}
+		if page != index && !slices.Contains(linkTargets(list, readPage(t, list)), page) {
+			t.Errorf("%s does not link to %s", list, page)
 		}
 	}
 }

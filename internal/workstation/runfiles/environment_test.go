@@ -59,11 +59,11 @@ func TestOnWindowsAVariableKeepsItsSpelling(t *testing.T) {
 }
 
 func TestTheManualListsEveryVariable(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/adr/0039-run-guards-the-usual-ways-around.md")
+	manual, err := os.ReadFile("../../../docs/run.md")
 	check(t, err)
 	for _, name := range slices.Concat(serverOverrides, connectionOverrides) {
 		if !strings.Contains(string(manual), "`"+name+"`") {
-			t.Errorf("ADR 0039 does not have %s", name)
+			t.Errorf("docs/run.md does not have %s", name)
 		}
 	}
 }

@@ -40,7 +40,7 @@ import (
 //	revoke bob
 //	clusters remove staging
 //
-// Since v0.7.0 also, with a token and with a certificate:
+// For the directories from v0.7.0 on also, with a token and with a certificate:
 //
 //	users add carol --credential-from=…
 //	users add dave --credential-from=…
@@ -51,7 +51,7 @@ import (
 //	revoke ci
 //	revoke staff/sso:erin=ops@example.org
 //
-// Since v0.15.0 also:
+// For the directories from v0.15.0 on also:
 //
 //	users reissue carol --write-kubeconfig=carol.kubeconfig
 //	hosts add bastion-2.example.org --address=127.50.0.2

@@ -97,7 +97,7 @@ func TestHostsWithAHostFileCompareEverySection(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := gossip.Configuration{Sections: c.SectionHashes()}.Differing(gossip.Configuration{Sections: shared.SectionHashes()})
-		if fmt.Sprint(got) != want || c.Hash() != shared.Hash() { // which is all that earlier releases compare
+		if fmt.Sprint(got) != want || c.Hash() != shared.Hash() { // Hash covers only the sections that all hosts compare
 			t.Errorf("%s\ndiffers in %v, want %s; hashes %s and %s", text, got, want, c.Hash(), shared.Hash())
 		}
 	}

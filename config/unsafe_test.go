@@ -109,7 +109,7 @@ func TestAnUnusableCredentialHidesNoUnsafeSetting(t *testing.T) {
 	}
 }
 
-// An earlier release knows no refused match or grant, and would report a drift.
+// Hosts compare the hash, so its input is a format: marking a match or grant as refused must not change it.
 func TestRefusalsDoNotChangeTheHash(t *testing.T) {
 	hash := func(changes ...string) string {
 		cfg, err := Parse([]byte(strings.NewReplacer(changes...).Replace(safeFile)), "f")

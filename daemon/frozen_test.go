@@ -98,8 +98,8 @@ func TestTheStatusWaitsForNoLock(t *testing.T) {
 	}
 }
 
-// TestAFrozenClusterIsNoticed holds the lock that once was never given back: a
-// server that returned froze the daemon, and /healthz said ok.
+// TestAFrozenClusterIsNoticed holds a cluster's lock, as a deadlock would.
+// /healthz must then name what is stuck, and not say ok.
 func TestAFrozenClusterIsNoticed(t *testing.T) {
 	// Not parallel: the daemon dumps the stacks of the whole process, and so of all running tests.
 	r, locks := startWithLocks(t, 2*time.Second)

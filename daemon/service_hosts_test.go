@@ -365,7 +365,7 @@ func TestAHostWithAnotherClusterIsRefused(t *testing.T) {
 	}
 }
 
-// A host of an earlier release treats a probe as any request, which this policy forbids.
+// A host that sends no reports treats a probe as any request, which this policy forbids.
 func TestAHostOfAnEarlierReleaseStaysUsable(t *testing.T) {
 	t.Parallel()
 	s := newService(t)

@@ -191,7 +191,7 @@ func TestAReloadThatNeedsARestartSaysSo(t *testing.T) {
 	})
 }
 
-// Hosts of early releases send only the hash of a revoked name.
+// A decision may have only the hash of a revoked name, and not the name itself.
 func TestAReloadRevokesANewClientByItsHash(t *testing.T) {
 	withHosts(t, func(t *testing.T, h *simulatedHosts) {
 		revoked := gossip.Decision{Kind: gossip.Revoke, Target: gossip.ClientID("late"), On: true, Counter: 5, By: "b"}

@@ -7,7 +7,7 @@ import (
 
 func TestSubjectsThatDifferInTheLastByteHaveTheirOwnIDs(t *testing.T) {
 	const issuer = "oidc:https://corp.test#"
-	for subject, want := range map[string][]string{ // the ID, and the name in revocations of v0.10.0
+	for subject, want := range map[string][]string{ // the ID, and a shortened name that a stored revocation may have
 		"é":     {issuer + "%C3%A9", issuer + "%C3..."},
 		"è":     {issuer + "%C3%A8", issuer + "%C3..."},
 		"+1":    {issuer + "%2B1", issuer + "%2B..."},

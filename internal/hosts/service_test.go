@@ -13,7 +13,7 @@ func knows(s *Service, name string) bool {
 }
 
 func TestAHostThatIsAwayIsRememberedForTwoWeeks(t *testing.T) {
-	saved, now := []byte(`{"cluster":"prod","urls":["https://a","https://b"]}`), time.Now() // as v0.2.0 wrote it
+	saved, now := []byte(`{"cluster":"prod","urls":["https://a","https://b"]}`), time.Now() // the stored format, without times
 	for i, step := range []struct {
 		after         time.Duration
 		listed, known bool
@@ -80,7 +80,7 @@ func TestIsRefusedCredential(t *testing.T) {
 }
 
 func TestOnlyAVerifiedHostNamesTheCluster(t *testing.T) {
-	s := NewService(nil, []byte(`{"cluster":"","urls":["https://learned:8443"]}`)) // as v0.9.0 saves it without a grant
+	s := NewService(nil, []byte(`{"cluster":"","urls":["https://learned:8443"]}`)) // a stored list without a cluster's name
 	s.SetReport("first:8443", &Report{})
 	s.Cluster("lab:8443", "lab", false)
 	s.SetReport("lab:8443", nil)

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
-// saved returns what gives a host the state of an earlier release, which knew some clients.
+// saved returns what gives a host a stored state with some decisions, and with the names of some known clients.
 func saved(decided []gossip.Decision, clients ...string) func(*decision.Store) error {
 	k := &decision.Known{Clients: map[string]string{}}
 	for _, name := range clients {

@@ -42,7 +42,7 @@ func (r *relay) openWatch(path string) *http.Response {
 	return resp
 }
 
-// TestPaths requests core and named API groups as the README does with curl.
+// TestPaths requests core and named API groups as docs/start.md does with curl.
 func TestPaths(t *testing.T) {
 	r := frontAll(t)
 	for path, want := range map[string]string{

@@ -48,7 +48,7 @@ func TestNoChangeOfTheKubeconfigMovesAWrite(t *testing.T) {
 	pod := webService(t, namespace)()
 	forward, forwarded := startForward(t, "svc/web", ":80", "-n", namespace, "--kubeconfig="+file)
 
-	// The README's commands.
+	// A new user's first commands: a list and a watch.
 	if code, _, body, err := proxy.request("GET", "/api/v1/namespaces/default/pods", ""); code != http.StatusOK || !strings.Contains(string(body), "PodList") {
 		t.Fatalf("list pods: HTTP %d %v %s", code, err, body)
 	}

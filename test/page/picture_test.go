@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The picture in the README: make suite NAME=picture copies its screenshot to docs.
+// The picture in docs/status.md: make suite NAME=picture copies its screenshot to docs.
 func TestThePictureShowsALostServerAndARelay(t *testing.T) {
 	s := service()
 	s.Clusters[0].Upstreams[1].Since = time.Now().Add(-42 * time.Second) // as in the graphs

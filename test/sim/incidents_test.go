@@ -73,7 +73,7 @@ func (c incidentCell) run(t *testing.T) {
 
 // checkOutage checks the 30 s that follow the first 15 s of the fault.
 func (c incidentCell) checkOutage(s *stage, client *incident.Client, broken, working []*apiServer) {
-	// The limits under "What cannot be helped" in docs/how-failover-works.md.
+	// The limits under "Test reads and steering" in docs/known-limits.md.
 	mayStay := c.broken == 3 || c.broken == 2 && c.fault.Overload
 	mayFail := 0
 	if c.fault.Extent == incident.Resource && c.verb == "create" && c.policy != balancer.PolicySticky {

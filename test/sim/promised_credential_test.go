@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
-// These tests check "When kuberelay's own credential fails" in docs/how-failover-works.md.
+// These tests check "When kuberelay's own credential fails" in docs/failover.md.
 
 // refusal makes servers refuse the credential for health checks.
 type refusal struct {

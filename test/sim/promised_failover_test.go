@@ -75,7 +75,7 @@ func afterEachFault(t *testing.T, test func(s *stage, f promisedFault)) {
 	}
 }
 
-// docs/how-failover-works.md: if a server hangs, "reads and watches move within 4 s". Hedged ones move sooner.
+// docs/failover.md: if a server hangs, reads and watches move within 4 s. Hedged ones move sooner.
 func TestPromisedReadsMove(t *testing.T) {
 	moves := func(s *stage, f promisedFault, q stageRequest, idle, limit time.Duration) {
 		way := s.ask(q).way()
@@ -121,7 +121,7 @@ func TestPromisedStreamsContinue(t *testing.T) {
 	}
 }
 
-// docs/how-failover-works.md: "a write that was already sent there gets 504", when the server is DOWN. Later
+// docs/failover.md: a write that was already sent to a server that hangs gets 504, when the server is DOWN. Later
 // writes do not wait.
 func TestPromisedWritesDoNotHang(t *testing.T) {
 	afterEachFault(t, func(s *stage, f promisedFault) {
@@ -154,7 +154,7 @@ func TestPromisedForwardRecovers(t *testing.T) {
 	})
 }
 
-// docs/how-failover-works.md: the streams of a drained server "move within about a second".
+// docs/failover.md: streams leave a drained server "within about a second".
 // docs/gossip.md: drains "apply on all hosts within a fraction of a second".
 func TestPromisedDrainMovesStreams(t *testing.T) {
 	for name, orderAt := range map[string]int{"at the host": 0, "at its peer": 1} {
@@ -186,8 +186,8 @@ func TestPromisedDrainMovesStreams(t *testing.T) {
 	}
 }
 
-// docs/failover.md: a read "that has waited about 2 s on a reused connection may be repeated over a new
-// connection to the same server".
+// docs/how-failover-works.md: a read that has waited about 2 s on a reused connection may be repeated over a new
+// connection to the same server.
 func TestPromisedReadLeavesADeadConnection(t *testing.T) {
 	onStage(t, stagePlan{servers: 1, proxy: true}, func(s *stage) {
 		for _, l := range s.net.of(func(l *link) bool { return l.host == s.servers[0].host }) {

@@ -21,7 +21,7 @@ func (s *stage) killServers(dead bool) {
 	}
 }
 
-// docs/how-failover-works.md: if the only server hangs, "open requests and streams wait", and exec stays open.
+// docs/failover.md: if the only server hangs, open requests and streams wait, and exec stays open.
 func TestPromisedPauseEndsNothing(t *testing.T) {
 	const pause = 44 * time.Second
 	withoutAnotherWay(t, 1, func(s *stage) {

@@ -19,7 +19,7 @@ var refusalSamples = []string{
 	"a host that relays/the hosts restart in turn",
 }
 
-// TestRefusedCredentialChangesNoResult checks "When kuberelay's own credential fails" in docs/how-failover-works.md.
+// TestRefusedCredentialChangesNoResult checks "When kuberelay's own credential fails" in docs/failover.md.
 // Each cell runs twice: once the cluster accepts the credential of the hosts' health checks, and once it refuses it.
 // After each step of the event, the clients must have got the same results.
 func TestRefusedCredentialChangesNoResult(t *testing.T) {

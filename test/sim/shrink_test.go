@@ -103,7 +103,7 @@ func kindsOf(t *testing.T, s scenario, tries int) (kinds []string) {
 	return kinds
 }
 
-// TestSavedScenarios reruns the scenarios in testdata, each of which once found a bug.
+// TestSavedScenarios reruns the scenarios in testdata, each of which guards against a particular bug.
 func TestSavedScenarios(t *testing.T) {
 	kept, err := filepath.Glob("testdata/*.json")
 	if err != nil {

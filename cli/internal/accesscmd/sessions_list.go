@@ -201,7 +201,7 @@ func stateOf(s recording.Session) string {
 	switch {
 	case s.Ended.IsZero():
 		return "running"
-	case s.ExitCode != nil && (s.Subresource != "attach" || *s.ExitCode != 0): // earlier releases stored 0 for attach
+	case s.ExitCode != nil && (s.Subresource != "attach" || *s.ExitCode != 0): // a stored 0 says nothing for an attach
 		return fmt.Sprint("exit ", *s.ExitCode)
 	case s.Error != "": // keep the end of the text, which names the cause
 		text := []rune(s.Error)

@@ -146,7 +146,7 @@ func (h *host) decide(change func() error) {
 	}
 }
 
-// upgrade starts the host with the revocations of a release that recorded nothing.
+// upgrade starts the host with stored revocations that have no record.
 func (h *host) upgrade(cfg config.Configuration, revoked ...string) {
 	h.t.Helper()
 	for _, name := range revoked {

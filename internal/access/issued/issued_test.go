@@ -35,7 +35,7 @@ func keep(t *testing.T, dir, client string, leaf, authority *pki.Pair) Certifica
 	return c
 }
 
-// The file was written by the first release that had the record, and must never change.
+// The file is version 1 of the stored format, as a release wrote it, and must never change.
 func TestARecordOfVersion1Opens(t *testing.T) {
 	all, err := Read("testdata/version1")
 	if err != nil || len(all) != 1 {

@@ -50,7 +50,7 @@ func TestCachedServersAreNotUsedWithoutVerifiedCertificates(t *testing.T) {
 	}
 }
 
-// v0.12.0 wrote its files after a reload had added two servers of other clusters. v0.13.0 is the first to cache the
+// The files in v0.12.0 exclude two servers of other clusters, which a reload has added. Those in v0.13.0 have the
 // UID of a cluster that has always had one address. The files' names depend on the kubeconfig.
 func TestTheCacheOfAnEarlierReleaseIsRead(t *testing.T) {
 	for version, want := range map[string]string{

@@ -120,7 +120,7 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// The CA's key keeps the form of earlier releases, by which hosts add finds it in other files.
+// The CA's key has another form, which is a stored format, by which hosts add finds it in other files.
 func TestIssuedKeysHaveTheFormThatJavaReads(t *testing.T) {
 	a := must(New())
 	for want, key := range map[string][]byte{"EC PRIVATE KEY": must(a.Client("ann", time.Hour)).Key, "PRIVATE KEY": a.Pair().Key} {

@@ -12,7 +12,7 @@
 //
 // # The rarer writes
 //
-// docs/policies.md has the common ones. These also need a second verb:
+// docs/policies.md lists all writes that need a second verb. These are the rarer ones:
 //
 //   - The status of a pod's certificate request needs sign on its signer.
 //   - A ClusterTrustBundle with a signer needs attest on that signer.

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// v0.1.0 wrote the first file. The second has the field since.
+// The first file has the format of v0.1.0. The second also has the field "since".
 func TestALoginOfAnEarlierReleaseLosesNoField(t *testing.T) {
 	for _, file := range []string{"testdata/released/f7db5877030709277e4ebbf81ebbd8e2.json", "testdata/v0.13.0.json"} {
 		saved, err := os.ReadFile(file)

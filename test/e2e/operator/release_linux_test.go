@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// earlierReleases write files that the long form upgrades. v0.3.0 is the first release that has kuberelay join.
+// earlierReleases write files that the long form upgrades. Each must have kuberelay join, so none is before v0.3.0.
 var earlierReleases = []string{
 	"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0", "v0.10.0", "v0.11.0", "v0.12.0", "v0.13.0", "v0.14.0",
 }

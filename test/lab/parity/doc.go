@@ -17,7 +17,7 @@
 //	make suite NAME=parity ARGS=-seed=17    # one of them again
 //
 // TestLosses has three API servers. It kills and freezes the one in use, counts
-// what a client of kubectl proxy, HAProxy and kuberelay loses, and prints the README's table. It
+// what a client of kubectl proxy, HAProxy and kuberelay loses, and prints a table of docs/performance.md. It
 // needs haproxy, but not root:
 //
 //	go -C test/lab/parity test -v -run=Losses

@@ -40,7 +40,7 @@ const balancerForm = `listen api
  default-server maxconn 1000 check check-ssl verify none inter 1s fall 2 on-marked-down shutdown-sessions
 `
 
-// TestLosses prints the README's table: what a client loses with kubectl proxy, HAProxy and
+// TestLosses prints a table of docs/performance.md: what a client loses with kubectl proxy, HAProxy and
 // kuberelay when the one of three API servers that it uses is killed or frozen.
 func TestLosses(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute) // for the first build of the lab's programs

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 const (
@@ -25,6 +27,9 @@ const (
 // go install with a version builds from the module's zip file. Unlike a build in a clone, it fails on
 // a replace directive, or on a file name that a module may not have.
 func TestTheREADMEsInstallCommand(t *testing.T) {
+	if !testenv.Long() {
+		t.Skip("it compiles all of kuberelay again, so it needs KUBERELAY_LONG=1")
+	}
 	readme, err := os.ReadFile(filepath.Join(sourceTree, "README.md"))
 	if err != nil {
 		t.Fatal(err)

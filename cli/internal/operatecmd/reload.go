@@ -41,7 +41,8 @@ groups take up to 30 seconds, with or without a reload.
 
 When you replace the gossip key, the new key is used once all live peers have
 it. Any other key change is rejected if it would disconnect a live peer (see
-docs/gossip.md). In both cases, --force applies the change immediately.`,
+docs/certificates.md#rotate-the-gossip-key). In both cases, --force applies the
+change immediately.`,
 		Example:               "# Check the file first\nkuberelay check && COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,

@@ -28,8 +28,12 @@ func newHostsRemove(s command.Streams) *cobra.Command {
 		Use:   "remove HOST [--undo]",
 		Short: "Remove a host from the installation",
 		Long: `Remove a host from the installation. HOST is a name from "kuberelay hosts list",
-or the address of a host that is down. You can run the command on any running
-host. The output shows which hosts applied the removal.
+or the address of a host that is down. Run the command as root on the host with
+the CA key. The output shows which hosts applied the removal.
+
+The command also works on any other running host. Then repeat it on the host
+with the CA key before you rotate any secret. Otherwise a stolen host can undo
+its removal, and "kuberelay hosts update" sends it the new secrets.
 
 The other hosts no longer wait for the host, reconnect to it or relay through
 it. Every "kuberelay proxy" learns of the removal at its next health check. It
@@ -38,7 +42,7 @@ its kubeconfig.
 
 Once the removed host learns of it, that host responds to all clients with 503,
 and ends open requests after gracePeriod. It keeps serving if it reaches no
-other host, or runs v0.15.0 or older.
+other host.
 
 Removing a host does not stop its process or invalidate its secrets. The command
 prints which secrets to rotate if the host was compromised.`,
@@ -89,7 +93,7 @@ func removeHost(ctx context.Context, s command.Streams, client *admin.Client, cf
 	_ = control.WriteHosts(s, done.Hosts, control.DescribeApplied)
 	if leaving {
 		fmt.Fprintf(s.Err, "warning: this is the host with the CA key, without which no host can issue kubeconfigs or update the others. "+
-			"Before you stop it, run kuberelay hosts update%s here, and move %s to another host: see docs/changes.md#take-over\n",
+			"Before you stop it, run kuberelay hosts update%s here, and move %s to another host: see docs/recovery.md#take-over\n",
 			configfile.Flag(configPath), filepath.Join(filepath.Dir(configPath), authority.KeyFile))
 	}
 	status, err := client.Status(ctx)
@@ -115,7 +119,7 @@ func afterRemoval(done admin.HostRemoval, s admin.Status, repeat string) string 
 	}
 	if s.Config != nil && s.Config.HostFile != "" {
 		text += "- Run kuberelay hosts update on the host with the CA key, so that no host still lists this one.\n" +
-			"  If the removed host had that key, see docs/changes.md#take-over.\n"
+			"  If the removed host had that key, see docs/recovery.md#take-over.\n"
 	}
 	if done.Running {
 		text += "- The host still runs. Stop it there, with the socket units that would start it again:\n" +

@@ -152,7 +152,7 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 	_, statErr := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(configfile.Default)))
 	grows := f.Host != "" && statErr == nil // an existing installation is prepared for more hosts
 	if grows && fs.Changed("shared-name") {
-		return fmt.Errorf("%s has a configuration: add sharedName to its listeners, and run kuberelay renew (docs/one-name.md)",
+		return fmt.Errorf("%s has a configuration: add sharedName to its listeners, and run kuberelay renew (docs/one-name.md#set-a-shared-name)",
 			f.Layout.Config)
 	}
 	newInstallationFlags := []string{
@@ -284,7 +284,7 @@ func (f *initFlags) outcome(r setup.Result) string {
 
 // aboutBackup says what a backup needs.
 func aboutBackup(file, state string) string {
-	return fmt.Sprintf("Back up all of %s, which has the CA key, and %s, which has the revocations: see docs/changes.md#back-up-and-restore.\n",
+	return fmt.Sprintf("Back up all of %s, which has the CA key, and %s, which has the revocations: see docs/recovery.md#back-up-and-restore.\n",
 		filepath.Dir(file), state)
 }
 

@@ -66,7 +66,7 @@ func (w *kubeconfigOptions) verification(
 	// anyHost is true if the name may lead to any host of the installation.
 	anyHost := (c.Gossip.Enabled() || l.SharedName != "") && !isLoopback(net.JoinHostPort(host, "0"))
 	if anyHost && slices.ContainsFunc(common, func(name string) bool { return strings.EqualFold(name, host) }) {
-		return v, nil, fmt.Errorf("the certificate of listener %s is not for %s: add the name on all hosts, with kuberelay renew and kuberelay hosts update (docs/one-name.md), "+
+		return v, nil, fmt.Errorf("the certificate of listener %s is not for %s: add the name on all hosts, with kuberelay renew and kuberelay hosts update (docs/one-name.md#set-a-shared-name), "+
 			"or, if an ingress terminates TLS, name its CA with --certificate-authority", l.Name, host)
 	}
 	for _, name := range slices.Concat(common, advertisedHost(l), chain[0].DNSNames) {

@@ -184,7 +184,7 @@ func explainKept(kept history.Kept, file string) error {
 	dir, _ := filepath.Abs(filepath.Dir(file)) // the renewal has resolved the same path
 	return fmt.Errorf("this host has taken the bundle, but keeps what its sender has never had:\n%s"+
 		"Repeat on the sender what you want to keep. Then delete %s here, and pass a new bundle.\n"+
-		"See docs/changes.md#if-a-host-keeps-something", kept.Describe("this host"), filepath.Join(dir, history.File))
+		"See docs/recovery.md#if-a-host-keeps-something", kept.Describe("this host"), filepath.Join(dir, history.File))
 }
 
 // replyToQuestion tells kuberelay hosts update on another host which updates this one has.

@@ -17,7 +17,7 @@ func CheckAbsent(paths ...string) error {
 	for _, path := range paths {
 		if filestate.Exists(path) {
 			return fmt.Errorf("%s exists, and no file is replaced: move it away, or choose another directory with --dir. "+
-				"If a command was killed, see docs/changes.md#recover-from-a-killed-command", path)
+				"If a command was killed, see docs/recovery.md#recover-from-a-killed-command", path)
 		}
 	}
 	return nil

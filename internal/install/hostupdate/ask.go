@@ -153,6 +153,6 @@ func (u *Update) refusal(own history.State, ahead []history.Reply) error {
 		force += " --new-authority"
 	}
 	fmt.Fprintf(&b, "To undo their updates on purpose, as when they have missed a rollback, run here: %s\n", force)
-	b.WriteString("See docs/changes.md#if-an-update-is-refused")
+	b.WriteString("See docs/recovery.md#if-an-update-is-refused")
 	return errors.New(b.String())
 }

@@ -52,7 +52,7 @@ func (u *Update) explainKept(host string, kept history.Kept) string {
 			message.ShellWord(message.OneLine(p.Name)), message.ShellWord(message.OneLine(p.Address)), u.ConfigFlag)
 	}
 	fmt.Fprintf(&b, "Repeat here what you want to keep, and then overwrite that host: %s\n", u.forceCommand(host))
-	b.WriteString("See docs/changes.md#if-a-host-keeps-something")
+	b.WriteString("See docs/recovery.md#if-a-host-keeps-something")
 	return b.String()
 }
 

@@ -110,7 +110,7 @@ func saveRecord(dir string, owner *filechange.Owner, saved, next history.Record)
 // refuseOlder returns the error for a bundle that would undo an update that this host has taken.
 func (r *renewal) refuseOlder() error {
 	return fmt.Errorf("nothing was changed, because the bundle lacks updates that this host has taken; the last is of %s. "+
-		"Its sender may have been restored from a backup: see docs/changes.md#if-an-update-is-refused. "+
+		"Its sender may have been restored from a backup: see docs/recovery.md#if-an-update-is-refused. "+
 		"To undo those updates on purpose, delete %s here, and try again", r.saved.LastUpdate(), filepath.Join(r.dir, history.File))
 }
 

@@ -25,7 +25,7 @@ func loadCA(configPath string, own *config.Host, peers []config.HostPeer) (*auth
 
 // ExplainMissingKey adds the remedy to an [authority.ErrNoKey]. peers are as for [ProbableKeyHolder].
 func ExplainMissingKey(err error, own *config.Host, peers []config.HostPeer) error {
-	return fmt.Errorf("%w: run this command on %s; if that host is lost, copy the key to this one from your backup (docs/changes.md#take-over)",
+	return fmt.Errorf("%w: run this command on %s; if that host is lost, copy the key to this one from your backup (docs/recovery.md#take-over)",
 		err, ProbableKeyHolder(own, peers))
 }
 

@@ -83,7 +83,7 @@ func checkRemovable(cfg *config.Configuration, name, file string) error {
 	case !slices.Contains(names, name):
 		return fmt.Errorf("there is no cluster %q: name one of the configuration, which has %s", name, message.List(names))
 	case len(names) == 1:
-		return fmt.Errorf("%s is the last cluster, and kuberelay needs one: add another first, replace it with kuberelay clusters add %[1]s --replace, or uninstall kuberelay (docs/changes.md)", name)
+		return fmt.Errorf("%s is the last cluster, and kuberelay needs one: add another first, replace it with kuberelay clusters add %[1]s --replace, or uninstall kuberelay (docs/recovery.md#uninstall)", name)
 	case len(needing) > 0:
 		return fmt.Errorf("the cluster %s is still needed by listeners that kuberelay clusters add has not made: %s. In %s, remove them, or only the field cluster of the shared ones. "+
 			"Do not give them another cluster: the contexts of %[1]s could then reach it", name, message.List(needing), file)

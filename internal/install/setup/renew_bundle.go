@@ -55,7 +55,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	}
 	if r.behind {
 		r.warn("only the certificates are taken, because the bundle lacks updates that this host has taken; the last is of %s. "+
-			"See docs/changes.md#if-an-update-is-refused", r.saved.LastUpdate())
+			"See docs/recovery.md#if-an-update-is-refused", r.saved.LastUpdate())
 		return r.change.Failure()
 	}
 	certificates := len(r.files)

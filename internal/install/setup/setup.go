@@ -210,7 +210,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		return r, alreadySetUp(r.Paths)
 	}
 	if filestate.Exists(r.AuthorityKey) {
-		return r, fmt.Errorf("%s exists without a configuration. To bring an installation back, restore its whole backup (docs/changes.md); for a new one, move the files away, or choose another directory with --dir",
+		return r, fmt.Errorf("%s exists without a configuration. To bring an installation back, restore its whole backup (docs/recovery.md#back-up-and-restore); for a new one, move the files away, or choose another directory with --dir",
 			r.AuthorityKey)
 	}
 	if err := filechange.CheckAbsent(r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig, r.Authority, r.AuthorityKey); err != nil {

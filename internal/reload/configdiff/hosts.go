@@ -63,7 +63,7 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 	}
 	text += " in " + strings.Join(p.ConfigDiffersIn, ", ")
 	if names := OtherClusters(p); len(names) > 0 {
-		return text + ": the hosts serve different clusters as " + strings.Join(names, ", ") + ". After kuberelay clusters add --replace, each other host needs an update (docs/changes.md#reconnect-a-rebuilt-or-moved-cluster)"
+		return text + ": the hosts serve different clusters as " + strings.Join(names, ", ") + ". After kuberelay clusters add --replace, each other host needs an update (docs/clusters.md#reconnect-a-rebuilt-or-moved-cluster)"
 	}
 	if slices.Equal(p.ConfigDiffersIn, []string{caSection}) {
 		return text + ": the hosts trust different certificates. After kuberelay renew --new-authority, each other host needs an update (docs/certificates.md#rotate-a-compromised-ca)"

@@ -33,7 +33,7 @@ func TestDifferencesBetweenHosts(t *testing.T) {
 		},
 		"another cluster under one name": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "1", ConfigDiffersIn: []string{"cluster prod"}},
-			"b has a different configuration in cluster prod: the hosts serve different clusters as prod. After kuberelay clusters add --replace, each other host needs an update (docs/changes.md#reconnect-a-rebuilt-or-moved-cluster)",
+			"b has a different configuration in cluster prod: the hosts serve different clusters as prod. After kuberelay clusters add --replace, each other host needs an update (docs/clusters.md#reconnect-a-rebuilt-or-moved-cluster)",
 		},
 		"another CA": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: []string{caSection}},

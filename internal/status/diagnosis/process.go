@@ -82,11 +82,11 @@ func (r *report) records(s admin.Status) {
 			"exec sessions cannot be recorded, and %s: %s", effect, rec.Error)
 	}
 	if d := s.Decisions; d.NearLimit() {
-		r.add(Warning, "decisions", "lift the revocations of removed clients and expired certificates: see docs/gossip.md",
+		r.add(Warning, "decisions", "lift the revocations of removed clients and expired certificates: see docs/known-limits.md#gossip",
 			"%d of at most %d decisions are in effect; further ones do not reach other hosts", d.Active, d.Limit)
 	}
 	if s.StateLost != "" {
-		r.add(Warning, "state", "see docs/changes.md#back-up-and-restore", "revocations may be lost: %s", s.StateLost)
+		r.add(Warning, "state", "see docs/recovery.md#back-up-and-restore", "revocations may be lost: %s", s.StateLost)
 	}
 	if s.WebhookError != "" {
 		r.add(Warning, "webhook", "repair the receiver, or correct its address; kuberelay requests has what approvers have missed",

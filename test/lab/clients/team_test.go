@@ -136,13 +136,16 @@ kuberelay doctor --context=$C`)
 	person.run("kubectl --context=prod -n for-prod create configmap at-night")
 }
 
-// teamCommands returns the operator's commands in docs/login.md, at most ten, and the person's one.
+// teamCommands returns the operator's commands in docs/login.md and docs/clusters.md, at most ten, and the person's one.
 func teamCommands(t *testing.T, names *strings.Replacer) (operator, person string) {
 	t.Helper()
 	var blocks []string
 	_, setup, _ := strings.Cut(read(t, "../../../docs/login.md"), "## Set up the first cluster")
-	setup, _, _ = strings.Cut(setup, "### Share one kubeconfig instead")
-	for _, groups := range code.FindAllStringSubmatch(setup, -1) {
+	setup, login, _ := strings.Cut(setup, "## Log in\n")
+	login, _, _ = strings.Cut(login, "### Share one kubeconfig instead")
+	_, add, _ := strings.Cut(read(t, "../../../docs/clusters.md"), "## Add a cluster\n")
+	add, _, _ = strings.Cut(add, "### Give users the new context")
+	for _, groups := range code.FindAllStringSubmatch(setup+add+login, -1) {
 		if groups[1] != "" {
 			blocks = append(blocks, names.Replace(strings.ReplaceAll(groups[1], "\\\n", "")))
 		}

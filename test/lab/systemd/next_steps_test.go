@@ -141,7 +141,7 @@ func (n nextSteps) addSSO() {
 }
 
 func (n nextSteps) loseFirstHost() {
-	n.laptop.follow(recipe(n.t, "changes.md", "Keep a copy of the CA key")...)
+	n.laptop.follow(recipe(n.t, "recovery.md", "Keep a copy of the CA key")...)
 	n.first.pull()
 	wantServed := func() {
 		n.t.Helper()
@@ -152,8 +152,8 @@ func (n nextSteps) loseFirstHost() {
 	}
 	wantServed()
 
-	n.laptop.follow(recipe(n.t, "changes.md", "Take over")...)
-	n.second.follow("cd /root && " + strings.Join(nthRecipe(n.t, "changes.md", "Take over", 2), " && "))
+	n.laptop.follow(recipe(n.t, "recovery.md", "Take over")...)
+	n.second.follow("cd /root && " + strings.Join(nthRecipe(n.t, "recovery.md", "Take over", 2), " && "))
 	wantServed()
 
 	third := newMachine(n.t, 3)

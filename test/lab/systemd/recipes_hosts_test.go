@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// installation is the hosts of hosts.md and changes.md. Commands run on the first.
+// installation is the hosts of hosts.md and recovery.md. Commands run on the first.
 type installation struct {
 	variant
 	t     *testing.T
@@ -97,7 +97,7 @@ func (in *installation) replaceMachine(i int) (old *host) {
 func (in *installation) replaceLostHost() {
 	in.replaceMachine(1)
 	h := in.hosts[1]
-	lines := recipe(in.t, "changes.md", "Replace a lost host")
+	lines := recipe(in.t, "recovery.md", "Replace a lost host")
 	last := len(lines) - 1
 	in.follow(lines[:last]...)
 	if in.credential {
@@ -115,14 +115,14 @@ func (in *installation) replaceLostHost() {
 // restoreBackup restores the first host while the second is stopped, so that only the backup has the revocation.
 func (in *installation) restoreBackup() {
 	second := in.hosts[1]
-	in.follow(recipe(in.t, "changes.md", "Back up and restore")...)
+	in.follow(recipe(in.t, "recovery.md", "Back up and restore")...)
 	second.run(stopCommand(in.t))
 	old := in.replaceMachine(0)
 	first := in.hosts[0]
 	for _, name := range []string{"kuberelay.tgz", "alice.kubeconfig", "bob.kubeconfig"} {
 		old.copyTo(first, name, "root:")
 	}
-	in.follow(nthRecipe(in.t, "changes.md", "Back up and restore", 2)...)
+	in.follow(nthRecipe(in.t, "recovery.md", "Back up and restore", 2)...)
 	in.wantServingAs(first, first.dnsName())
 	second.run(startCommand(in.t))
 	first.awaitOutput("systemctl show --property=StatusText kuberelay", "1/1 peers")
@@ -130,7 +130,7 @@ func (in *installation) restoreBackup() {
 
 func (in *installation) renameHost() {
 	h := in.hosts[1]
-	lines := recipe(in.t, "changes.md", "Rename a host")
+	lines := recipe(in.t, "recovery.md", "Rename a host")
 	in.follow(lines[0])
 	h.wantOff()
 	in.follow(lines[1:]...)
@@ -142,7 +142,7 @@ func (in *installation) renameHost() {
 func (in *installation) uninstall() {
 	h := in.hosts[1]
 	h.write("/etc/apt/apt.conf.d/yes", `APT::Get::Assume-Yes "true";`, 0o644, "root:")
-	h.follow(recipe(in.t, "changes.md", "Uninstall")...)
+	h.follow(recipe(in.t, "recovery.md", "Uninstall")...)
 	h.wantOff()
 	h.nothingRuns()
 	if left := h.run("find /etc /lib/systemd /var/lib /var/log -name 'kuberelay*'"); left != "" {

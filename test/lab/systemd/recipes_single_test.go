@@ -15,7 +15,7 @@ func TestRecipesForOneHost(t *testing.T) {
 	inEachVariant(t, func(t *testing.T, v variant) {
 		h := newMachine(t, 0) // it has the address of the manual's drop-in
 		h.becomeAdministrator()
-		h.follow(withThePackage(recipe(t, "serve.md", "Quick start"))...)
+		h.follow(withThePackage(recipe(t, "serve.md", "Set up the host"))...)
 		h.writeKubeconfig("/admin.kubeconfig", cluster.Token("admin"))
 		v.apply(h)
 		v.wantServing(h)

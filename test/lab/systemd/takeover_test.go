@@ -28,7 +28,7 @@ func TestTakeover(t *testing.T) {
 
 	o.addUser("carol", "certificate")
 	o.addUser("ci", "token")
-	first.follow(recipe(t, "changes.md", "Back up and restore")...)
+	first.follow(recipe(t, "recovery.md", "Back up and restore")...)
 	o.addUser("dave", "token")
 	first.follow("kuberelay users remove ci", "kuberelay hosts update")
 	o.users["ci.kubeconfig"] = refused
@@ -75,7 +75,7 @@ func (o *takeover) takeOver(lost *host) {
 	next := o.hosts[0]
 	lost.copyTo(next, "kuberelay.tgz", "root:")
 	next.run("tar -xzf kuberelay.tgz --strip-components=2 etc/kuberelay/authority.key && rm kuberelay.tgz")
-	next.follow(nthRecipe(o.t, "changes.md", "Take over", 2)...)
+	next.follow(nthRecipe(o.t, "recovery.md", "Take over", 2)...)
 	o.wantSameAccess()
 }
 
@@ -101,7 +101,7 @@ func (o *takeover) join(added *host) {
 // restore brings the old first host back, and tries both remedies of its status.
 func (o *takeover) restore(lost, restored *host) {
 	lost.copyTo(restored, "kuberelay.tgz", "root:")
-	restored.follow(nthRecipe(o.t, "changes.md", "Back up and restore", 2)...)
+	restored.follow(nthRecipe(o.t, "recovery.md", "Back up and restore", 2)...)
 	restored.awaitOutput("kuberelay status", "was removed from the installation")
 	restored.awaitOutput("kuberelay status", "run kuberelay hosts update")
 	status, _ := restored.try("kuberelay status")

@@ -5,15 +5,33 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http/httptest"
+	"runtime/pprof"
 	"strings"
 	"testing"
 
 	"k8s.io/client-go/rest"
 )
 
+// awaitShutdowns outwaits spdystream, which keeps a goroutine for a second if the other side has closed first.
+func awaitShutdowns(t *testing.T) {
+	t.Helper()
+	if err := await(t.Context(), func() error {
+		var stacks strings.Builder
+		err := pprof.Lookup("goroutine").WriteTo(&stacks, 1)
+		if strings.Contains(stacks.String(), "spdystream.(*Connection).shutdown") {
+			return errors.New("a SPDY connection is still shutting down")
+		}
+		return err
+	}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAPodSendsWholePayloadsUntilTheInputEnds(t *testing.T) {
+	defer awaitShutdowns(t)
 	server := httptest.NewServer(originHandler())
 	defer server.Close()
 	for _, d := range []download{

@@ -128,14 +128,18 @@ func (s *sockets) release() {
 func ignoringEINTR(call func() (int, error)) (int, error) {
 	for {
 		if n, err := call(); !errors.Is(err, unix.EINTR) {
-			return max(n, 0), err
+			return n, err
 		}
 	}
 }
 
+// splice never blocks, so it bypasses the scheduler as package rawio does.
 func splice(from, to, size int) (int, error) {
-	n, err := unix.Splice(from, nil, to, nil, size, unix.SPLICE_F_MOVE|unix.SPLICE_F_NONBLOCK)
-	return int(n), err
+	n, _, errno := unix.RawSyscall6(unix.SYS_SPLICE, uintptr(from), 0, uintptr(to), 0, uintptr(size), unix.SPLICE_F_MOVE|unix.SPLICE_F_NONBLOCK)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
 }
 
 // pipe is closed when the garbage collector takes it from the pool.

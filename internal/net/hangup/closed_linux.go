@@ -3,6 +3,7 @@ package hangup
 import (
 	"net"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,8 +18,11 @@ func Happened(c net.Conn) (happened bool) {
 	raw, err := socket.SyscallConn()
 	if err == nil {
 		err = raw.Control(func(fd uintptr) {
-			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0) // after an error, nothing is known
-			happened = n > 0
+			// The call does not block. Unlike unix.Poll, a raw one does not wake the scheduler's monitor thread.
+			polled := unix.PollFd{Fd: int32(fd), Events: unix.POLLRDHUP}
+			var noWait unix.Timespec
+			n, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&polled)), 1, uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
+			happened = errno == 0 && n > 0 // after an error, nothing is known
 		})
 	}
 	return happened || err != nil

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1wire"
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 const (
@@ -148,13 +149,11 @@ func (w *responseWriter) send(p []byte) error {
 	if w.err != nil {
 		return w.err
 	}
-	switch {
-	case len(p) > 0 && len(w.out) > 0:
+	if len(p) > 0 && len(w.out) > 0 && w.c.tls == nil {
 		_, w.err = (&net.Buffers{w.out, p}).WriteTo(w.c.nc)
-	case len(p) > 0:
-		_, w.err = w.c.nc.Write(p)
-	case len(w.out) > 0:
-		_, w.err = w.c.nc.Write(w.out)
+	} else {
+		w.write(w.out)
+		w.write(p)
 	}
 	if w.pooled != nil {
 		writeBuffers.Put(w.pooled)
@@ -165,4 +164,11 @@ func (w *responseWriter) send(p []byte) error {
 		w.c.cancel(nil)
 	}
 	return w.err
+}
+
+// write sends p, unless it is empty or a write has failed.
+func (w *responseWriter) write(p []byte) {
+	if len(p) > 0 && w.err == nil {
+		_, w.err = rawio.WriteRecords(w.c.nc, p)
+	}
 }

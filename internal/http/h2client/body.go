@@ -36,6 +36,7 @@ type Body struct {
 	// The connection's mutex guards the rest.
 	inFlight    bool // the request is short, and its response has not been read to its end
 	upload      upload
+	headerDue   time.Time // zero unless [Body.awaitHeader] waits with a timeout
 	headerBytes uint32
 	interims    []interim      // not passed on yet
 	resp        *http.Response // nil: its header has not come

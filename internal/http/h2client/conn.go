@@ -1,7 +1,7 @@
 package h2client
 
 import (
-	"bytes"
+	"container/list"
 	"crypto/tls"
 	"errors"
 	"math"
@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"golang.org/x/net/http2"
-	"golang.org/x/net/http2/hpack"
 
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -42,9 +41,10 @@ type conn struct {
 	socket    net.Conn
 	dialed    time.Time // when its dial began
 	opened    time.Time
-	handshake chan error  // gets nil with the server's first settings, and the cause of the end
-	echoes    atomic.Bool // see [Conn.Echoes]
-	ended     atomic.Bool // set under mu
+	handshake chan error                  // gets nil with the server's first settings, and the cause of the end
+	echoes    atomic.Bool                 // see [Conn.Echoes]
+	ended     atomic.Bool                 // set under mu
+	source    atomic.Pointer[sourceCheck] // the latest; nil before the first
 
 	// mu guards the rest, and the connection's streams. It is released with
 	// [conn.unlock].
@@ -73,8 +73,11 @@ type conn struct {
 	out     frameQueue
 	replies int // frames in out that the server has caused
 	writing bool
-	encoder *hpack.Encoder // writes to block
-	block   bytes.Buffer
+	block   headerBlock // of the latest request; its memory is used again
+
+	active      list.List // the active streams, by [window.reviewAt]
+	reviewAlarm *alarm
+	headerAlarm *alarm
 
 	timer       *time.Timer // calls check
 	lastFrame   time.Time   // the last frame
@@ -100,7 +103,8 @@ func newConn(t *Transport, socket net.Conn) *conn {
 		maxFrame: frameSize, lastFrame: now, lastUsed: now,
 	}
 	c.framer = http2.NewFramer(&c.out, nil)
-	c.encoder = hpack.NewEncoder(&c.block)
+	c.reviewAlarm = c.newAlarm(windowGuard, c.reviewWindows)
+	c.headerAlarm = c.newAlarm(headerTimeoutGuard, c.wakeLateRequests)
 	c.mu.Lock()
 	defer c.unlock()
 	_, _ = c.out.Write([]byte(http2.ClientPreface))
@@ -180,6 +184,7 @@ func (c *conn) end(cause error) {
 	}
 	c.noNewStreams = true
 	c.timer.Stop()
+	c.headerAlarm.timer.Stop()
 	c.handshake <- cause
 	c.callbacks = append(c.callbacks, c.t.prune, c.closeSocket)
 	for _, b := range c.streams {

@@ -124,8 +124,6 @@ func (c *conn) settings(f *http2.SettingsFrame) error {
 			c.setInitialWindow(int(s.Val))
 		case http2.SettingMaxFrameSize:
 			c.maxFrame = min(int(s.Val), uploadBatch)
-		case http2.SettingHeaderTableSize:
-			c.encoder.SetMaxDynamicTableSize(s.Val)
 		default:
 		}
 	}

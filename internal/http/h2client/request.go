@@ -1,19 +1,18 @@
 package h2client
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"fmt"
 	"math"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/net/http2"
-	"golang.org/x/net/http2/hpack"
 
+	"github.com/kuberelay/kuberelay/internal/http/h1wire"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -62,39 +61,12 @@ func (r *Request) check() error {
 			return fmt.Errorf("%w: %q is not a header name", ErrRequest, name)
 		}
 		for _, value := range values {
-			if !httpguts.ValidHeaderFieldValue(value) { // it may be a credential, and is not shown
+			if !h1wire.IsFieldValue(value) { // it may be a credential, and is not shown
 				return fmt.Errorf("%w: the header %s holds control characters", ErrRequest, name)
 			}
 		}
 	}
 	return nil
-}
-
-// appendFields appends the request's fields as they are sent.
-//
-// Source: RFC 9113, sections 8.2.2 and 8.3.1.
-func (r *Request) appendFields(fields []hpack.HeaderField) []hpack.HeaderField {
-	fields = append(fields,
-		hpack.HeaderField{Name: ":method", Value: cmp.Or(r.Method, http.MethodGet)}, hpack.HeaderField{Name: ":scheme", Value: "https"},
-		hpack.HeaderField{Name: ":authority", Value: r.Host}, hpack.HeaderField{Name: ":path", Value: r.Target})
-	if len(r.Payload) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
-		fields = append(fields, hpack.HeaderField{Name: "content-length", Value: strconv.Itoa(len(r.Payload))})
-	}
-	for name, values := range r.Header {
-		name = strings.ToLower(name)
-		switch name {
-		case "host", "connection", "proxy-connection", "keep-alive", "upgrade", "content-length", "transfer-encoding", "trailer":
-			continue
-		}
-		for _, value := range values {
-			if name != "te" || value == "trailers" {
-				// Clients share the connection: no client may learn from the compression
-				// that it has guessed a credential.
-				fields = append(fields, hpack.HeaderField{Name: name, Value: value, Sensitive: name == "authorization"})
-			}
-		}
-	}
-	return fields
 }
 
 var cancelGuard = guard.At("watch cancellation")
@@ -131,22 +103,16 @@ func (c *conn) send(r *Request) (*Body, error) {
 	case !c.hasRoom():
 		return nil, errFull
 	}
-	fields := r.appendFields(make([]hpack.HeaderField, 0, 16))
-	size := uint64(0)
-	for _, f := range fields {
-		size += uint64(f.Size())
-	}
-	if size > uint64(c.maxHeader) {
-		return nil, fmt.Errorf("%w: its header has %d bytes, and the server takes %d", ErrRequest, size, c.maxHeader)
-	}
-	for _, f := range fields {
-		_ = c.encoder.WriteField(f)
+	c.block.encode(r, c.nextID == 1)
+	if c.block.size > uint64(c.maxHeader) {
+		return nil, fmt.Errorf("%w: its header has %d bytes, and the server takes %d", ErrRequest, c.block.size, c.maxHeader)
 	}
 	c.wake()
+	now := time.Now()
 	b := &Body{
 		c: c, id: c.nextID, window: window{client: r.Client, credit: streamWindow},
 		head: r.Method == http.MethodHead, write: r.Write, short: r.Short, inFlight: r.Short, movable: r.Movable,
-		reused: c.nextID > 1 || time.Since(c.opened) > Recently,
+		reused: c.nextID > 1 || now.Sub(c.opened) > Recently,
 	}
 	if r.Short {
 		c.short++
@@ -155,14 +121,15 @@ func (c *conn) send(r *Request) (*Body, error) {
 	b.changed.L = &c.mu
 	c.streams[b.id] = b
 	c.nextID += 2
-	piece := c.block.Next(frameSize)
-	_ = c.framer.WriteHeaders(http2.HeadersFrameParam{StreamID: b.id, BlockFragment: piece, EndStream: len(r.Payload) == 0, EndHeaders: c.block.Len() == 0})
-	for c.block.Len() > 0 {
-		piece = c.block.Next(frameSize)
-		_ = c.framer.WriteContinuation(b.id, c.block.Len() == 0, piece)
+	block := bytes.NewBuffer(c.block.bytes)
+	piece := block.Next(frameSize)
+	_ = c.framer.WriteHeaders(http2.HeadersFrameParam{StreamID: b.id, BlockFragment: piece, EndStream: len(r.Payload) == 0, EndHeaders: block.Len() == 0})
+	for block.Len() > 0 {
+		piece = block.Next(frameSize)
+		_ = c.framer.WriteContinuation(b.id, block.Len() == 0, piece)
 	}
-	b.startUpload(r.Payload)
-	b.openWindow()
+	b.startUpload(r.Payload, now)
+	b.openWindow(now)
 	claimed = c.claimFrames(b)
 	return b, nil
 }

@@ -20,8 +20,8 @@ func TestRequestEncoding(t *testing.T) {
 		p.got("HEADERS 1")
 		got := map[string]string{}
 		for _, f := range p.fields {
-			if got[f.Name] += f.Value; f.Sensitive != (f.Name == "authorization") {
-				t.Errorf("%s: sensitive is %t", f.Name, f.Sensitive)
+			if got[f.Name] += f.Value; !f.Sensitive {
+				t.Errorf("%s may be indexed", f.Name)
 			}
 		}
 		want := map[string]string{

@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/net/http2"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // interimCost is what an interim response counts for besides its fields, so that a
@@ -49,35 +51,42 @@ func (b *Body) Response(timeout time.Duration, onInterim func(int, http.Header))
 // awaitHeader waits for an interim or final header. A positive timeout counts from when a part of the
 // request was last sent.
 func (b *Body) awaitHeader(timeout time.Duration) ([]interim, *http.Response, error) {
-	var timer *time.Timer
-	if timeout > 0 {
-		timer = cancelGuard.After(timeout, b.broadcast)
-		defer timer.Stop()
-	}
 	b.c.mu.Lock()
 	defer b.c.unlock()
 	for b.interims == nil && b.resp == nil && b.err == nil {
-		if timer != nil {
-			left := timeout - time.Since(b.upload.lastSent)
-			if left <= 0 {
+		if timeout > 0 {
+			due := b.upload.lastSent.Add(timeout)
+			if time.Until(due) <= 0 {
 				return nil, nil, os.ErrDeadlineExceeded
 			}
-			timer.Reset(left)
+			b.headerDue = due
+			b.c.headerAlarm.setBy(due)
 		}
 		b.changed.Wait()
+		b.headerDue = time.Time{}
 	}
 	interims := b.interims
 	b.interims = nil
 	return interims, b.resp, b.err
 }
 
-func (b *Body) broadcast() {
-	b.c.mu.Lock()
-	defer b.c.mu.Unlock()
-	b.changed.Broadcast()
+var headerTimeoutGuard = guard.At("HTTP/2 response's timeout")
+
+// wakeLateRequests wakes the callers of awaitHeader whose time is over. The connection's mutex is held, as it is in
+// the rest of this file.
+func (c *conn) wakeLateRequests(now time.Time) {
+	for _, b := range c.streams {
+		switch {
+		case b.headerDue.IsZero():
+		case b.headerDue.After(now):
+			c.headerAlarm.setBy(b.headerDue)
+		default:
+			b.changed.Broadcast()
+		}
+	}
 }
 
-// receive handles a frame of the stream. The connection's mutex is held, as it is in the rest of this file.
+// receive handles a frame of the stream.
 func (b *Body) receive(frame http2.Frame) {
 	var (
 		err  error

@@ -141,7 +141,7 @@ func (c *conn) describe(s State, now time.Time) (_ State, downloading bool) {
 		s.Liveness = None
 	case needsAck:
 		s.Liveness = Stale
-	case quiet < Recently, quiet < silence.PingOverdue && silence.SourceUnchanged(c.socket):
+	case quiet < Recently, quiet < silence.PingOverdue && c.sourceUnchanged(now):
 		s.Liveness = Live
 	case idle:
 		s.Liveness = Idle
@@ -149,6 +149,26 @@ func (c *conn) describe(s State, now time.Time) (_ State, downloading bool) {
 		s.Liveness = Stale
 	}
 	return s, downloading
+}
+
+// sourceCheck is a result of [silence.SourceUnchanged].
+type sourceCheck struct {
+	at        time.Time
+	unchanged bool
+}
+
+// sourceCheckLasts is how long such a result is used. A check takes more system calls than a request, and
+// concurrent reads would each make one, because they leave this connection quiet.
+const sourceCheckLasts = Recently / 10
+
+// sourceUnchanged is [silence.SourceUnchanged], at most sourceCheckLasts ago.
+func (c *conn) sourceUnchanged(now time.Time) bool {
+	check := c.source.Load()
+	if check == nil || now.Sub(check.at) >= sourceCheckLasts {
+		check = &sourceCheck{now, silence.SourceUnchanged(c.socket)}
+		c.source.Store(check)
+	}
+	return check.unchanged
 }
 
 // Conn is one connection of a [Transport]. It is safe for concurrent use.

@@ -21,8 +21,8 @@ type upload struct {
 func grow(window int, by int64) int { return int(min(int64(window)+by, math.MaxInt32)) }
 
 // startUpload queues the first frame of a request's body, so that a small body does not queue behind large ones.
-func (b *Body) startUpload(payload []byte) {
-	b.upload = upload{unsent: payload, window: b.c.initialWindow, lastSent: time.Now()}
+func (b *Body) startUpload(payload []byte, now time.Time) {
+	b.upload = upload{unsent: payload, window: b.c.initialWindow, lastSent: now}
 	b.queueData()
 	if len(b.upload.unsent) > 0 {
 		b.c.uploads = append(b.c.uploads, b)
@@ -47,7 +47,6 @@ func (b *Body) queueData() bool {
 	_ = b.c.framer.WriteData(b.id, n == len(u.unsent), u.unsent[:n])
 	u.unsent = u.unsent[n:]
 	u.window -= n
-	u.lastSent = time.Now()
 	b.c.sendWindow -= n
 	return true
 }
@@ -58,6 +57,7 @@ func (c *conn) queueUploads() {
 		b := c.uploads[0]
 		blocked++
 		if b.queueData() {
+			b.upload.lastSent = time.Now()
 			blocked = 0
 		}
 		c.uploads = slices.Delete(c.uploads, 0, 1)

@@ -1,6 +1,7 @@
 package h2client
 
 import (
+	"container/list"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -35,13 +36,14 @@ const (
 var windowGuard = guard.At("watch's window")
 
 // window is the flow control of a [Body]. The connection's mutex guards it, and is held in all
-// methods of this file except review.
+// methods of this file.
 type window struct {
-	client string      // who is charged; never changes
-	credit int         // bytes that the server may send
-	active *time.Timer // calls review; nil unless the stream is active
-	size   int         // the window that the budget allows an active stream
-	usage  usage       // as last reported to the budget
+	client   string        // who is charged; never changes
+	credit   int           // bytes that the server may send
+	active   *list.Element // in [conn.active]; nil unless the stream is active
+	reviewAt time.Time     // when an active stream's reservation is reviewed next
+	size     int           // the window that the budget allows an active stream
+	usage    usage         // as last reported to the budget
 
 	lastRead         time.Time // or when the wait for the reader or for the response began
 	periodStart      time.Time
@@ -64,30 +66,47 @@ func (w *window) wanted(now time.Time, read int) int {
 }
 
 // openWindow gives a new stream its first window.
-func (b *Body) openWindow() {
+func (b *Body) openWindow(now time.Time) {
 	w := &b.window
-	w.lastRead = time.Now()
-	w.active = windowGuard.After(period, b.review)
+	w.lastRead = now
+	b.activate(now)
 	w.size = processBudget.reserve(b, largeWindow, 0, newStreamShare)
 	b.updateWindow()
 }
 
-// review reduces the reservation of an active stream to what the stream still needs.
-func (b *Body) review() {
-	b.c.mu.Lock()
-	defer b.c.unlock()
+// activate makes the stream active until its next review, which is a period away.
+func (b *Body) activate(now time.Time) {
 	w := &b.window
-	now := time.Now()
-	wanted := w.wanted(now, 0)
-	if w.active == nil { // the timer was stopped too late
-		return
+	if w.active == nil {
+		w.active = b.c.active.PushBack(b)
 	}
+	b.c.active.MoveToBack(w.active)
+	w.reviewAt = now.Add(period)
+	b.c.reviewAlarm.setBy(w.reviewAt)
+}
+
+// reviewWindows reviews the active streams that are due.
+func (c *conn) reviewWindows(now time.Time) {
+	for c.active.Len() > 0 {
+		b, _ := c.active.Front().Value.(*Body)
+		if b.window.reviewAt.After(now) {
+			c.reviewAlarm.setBy(b.window.reviewAt)
+			return
+		}
+		b.review(now)
+	}
+}
+
+// review reduces the reservation of an active stream to what the stream still needs.
+func (b *Body) review(now time.Time) {
+	w := &b.window
+	wanted := w.wanted(now, 0)
 	switch {
 	case (b.resp == nil || b.unread.size > 0) && now.Sub(w.lastRead) < stallAfter:
-		w.active.Reset(period) // the window may be about to fill up
+		b.activate(now) // the window may be about to fill up
 	case wanted >= quietWindow:
 		w.size = processBudget.reserve(b, wanted, 0, readStreamShare)
-		w.active.Reset(period)
+		b.activate(now)
 	default:
 		b.deactivate()
 	}
@@ -96,7 +115,7 @@ func (b *Body) review() {
 // deactivate gives up the stream's reservation.
 func (b *Body) deactivate() {
 	if w := &b.window; w.active != nil {
-		w.active.Stop()
+		b.c.active.Remove(w.active)
 		w.active = nil
 		w.size = processBudget.reserve(b, 0, 0, readStreamShare)
 	}
@@ -140,7 +159,7 @@ func (b *Body) consumed(n int) {
 	}
 	wanted := w.wanted(w.lastRead, n)
 	if w.active == nil && wanted >= quietWindow {
-		w.active = windowGuard.After(period, b.review)
+		b.activate(w.lastRead)
 	}
 	if w.active != nil {
 		w.size = processBudget.reserve(b, wanted, w.credit+b.unread.size, readStreamShare)

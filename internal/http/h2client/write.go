@@ -6,7 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
+	"github.com/kuberelay/kuberelay/internal/run/batch"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -69,6 +71,7 @@ func (c *conn) writeClaimed(frames *[]byte) {
 // write is the writer goroutine. It returns when the queue is empty.
 func (c *conn) write() error {
 	for {
+		batch.Yield()
 		c.mu.Lock()
 		c.queueUploads()
 		if c.writing = c.out.Len() > 0; !c.writing {
@@ -95,7 +98,7 @@ func (c *conn) takeFrames() (frames *[]byte) {
 // caller closes the connection only if there is also an error.
 func (c *conn) writeFrames(frames *[]byte) (ok bool, _ error) {
 	_ = c.socket.SetWriteDeadline(time.Now().Add(writeTimeout)) // fails on a closed connection, as the write does
-	err := c.writeCorked(*frames)
+	_, err := rawio.WriteRecords(c.socket, *frames)
 	*frames = (*frames)[:0]
 	frameBuffers.Put(frames)
 	switch {
@@ -109,22 +112,6 @@ func (c *conn) writeFrames(frames *[]byte) (ok bool, _ error) {
 	c.drain()
 	_ = c.socket.SetReadDeadline(time.Now().Add(writeTimeout)) // fails as the read does
 	return false, nil
-}
-
-// corker is a connection below TLS that can combine several records into one system call.
-type corker interface {
-	Cork()
-	Uncork() error
-}
-
-// writeCorked writes p to the socket, with one system call if possible.
-func (c *conn) writeCorked(p []byte) (err error) {
-	if socket, ok := c.belowTLS().(corker); ok && len(p) > frameSize {
-		socket.Cork()
-		defer func() { err = errors.Join(err, socket.Uncork()) }()
-	}
-	_, err = c.socket.Write(p)
-	return err
 }
 
 // frameQueue holds the frames that wait to be written. It has no buffer while it is empty.

@@ -15,9 +15,9 @@ func wrap(conn net.Conn, m *tracked) net.Conn {
 	m.conn = conn
 	switch conn := conn.(type) {
 	case *net.TCPConn:
-		return &tcpConn{conn, rawio.Of(conn), m}
+		return newTCPConn(conn, m)
 	case *proxyheader.Conn:
-		return &tcpConn{conn.TCPConn, rawio.Of(conn.TCPConn), m}
+		return newTCPConn(conn.TCPConn, m)
 	case *net.UnixConn:
 		return &unixConn{conn, m}
 	}
@@ -27,8 +27,9 @@ func wrap(conn net.Conn, m *tracked) net.Conn {
 type (
 	tcpConn struct {
 		*net.TCPConn
-		io io.ReadWriter
-		m  *tracked
+		io      io.Reader
+		records *rawio.Records
+		m       *tracked
 	}
 	unixConn struct {
 		*net.UnixConn
@@ -40,13 +41,21 @@ type (
 	}
 )
 
+func newTCPConn(conn *net.TCPConn, m *tracked) *tcpConn {
+	raw := rawio.Of(conn)
+	return &tcpConn{conn, raw, rawio.NewRecords(raw), m}
+}
+
 func (c *tcpConn) Read(b []byte) (int, error) {
 	n, err := c.io.Read(b)
 	c.m.received(n)
 	return n, err
 }
 
-func (c *tcpConn) Write(b []byte) (int, error) { return c.io.Write(b) }
+func (c *tcpConn) Write(b []byte) (int, error) { return c.records.Write(b) }
+
+// Records is for [rawio.WriteRecords].
+func (c *tcpConn) Records() *rawio.Records { return c.records }
 
 func (c *tcpConn) RemoteAddr() net.Addr { return c.m.conn.RemoteAddr() }
 

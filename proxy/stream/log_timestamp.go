@@ -14,17 +14,17 @@ const (
 )
 
 // matchLength returns how many bytes at the start of p match the format.
-func matchLength(p []byte, form string) (n int) {
-	for ; n < min(len(p), len(form)); n++ {
-		c := p[n]
-		want := form[n]
-		digitMatches := want == '0' && '0' <= c && c <= '9'
-		signMatches := want == '+' && c == '-'
-		if c != want && !digitMatches && !signMatches {
-			break
+func matchLength(p []byte, form string) int {
+	p = p[:min(len(p), len(form))]
+	for n, c := range p {
+		// Digits come first. Comparing them with the 0 would be a branch that the processor cannot predict.
+		switch want := form[n]; {
+		case want == '0' && c-'0' <= 9, c == want, want == '+' && c == '-':
+		default:
+			return n
 		}
 	}
-	return n
+	return len(p)
 }
 
 // startsWithDate reports whether a line begins with a date, as time stamps of any form do.

@@ -82,6 +82,7 @@ func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sta
 		}
 		return nil
 	})
+	needsOf := rbac.ByCredential(cfg)
 	found = append(found, inParallel(cfg.Credentials, func(c auth.CredentialConfig) []Finding {
 		f := &findings{of: "credential " + c.Name}
 		if c.Caller {
@@ -99,9 +100,9 @@ func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sta
 		if lease == nil {
 			return f.list
 		}
-		for _, needs := range rbac.Of(cfg, c.Name) {
+		for _, needs := range needsOf[c.Name] {
 			if s := states[needs.Cluster]; s != nil {
-				o.checkPermissions(ctx, f, reviewer{s, f.of, lease}, cfg, needs, kubeconfigOf(c))
+				o.checkPermissions(ctx, f, reviewer{s, f.of, lease}, cfg, needs, c)
 			}
 		}
 		return f.list

@@ -25,3 +25,24 @@ func TestUsersBeyondTheLastReviewDoNotCountAsDenied(t *testing.T) {
 		}
 	}
 }
+
+func TestTheWorkGrowsLinearlyWithTheCredentials(t *testing.T) {
+	allocations := func(users int) float64 {
+		_, f := brokered(t, &reviews{})
+		token := write(t, f.path("own.token"), canary)
+		var credentials, clients strings.Builder
+		for i := range users {
+			fmt.Fprintf(&credentials, "- {name: u%d, tokenFile: %s}\n", i, token)
+			fmt.Fprintf(&clients, "- {name: u%d, match: [{uid: %[1]d}], grants: [{cluster: prod, credential: u%[1]d, policy: p}]}\n", i)
+		}
+		return testing.AllocsPerRun(1, func() {
+			found := f.examine("credentials:\n", "credentials:\n"+credentials.String(), "clients:\n", "clients:\n"+clients.String())
+			if len(found) < 2*users {
+				t.Errorf("%d users have only these findings: %+v", users, found)
+			}
+		})
+	}
+	if few, many := allocations(20), allocations(200); many > 12*few {
+		t.Errorf("20 credentials take %.0f allocations, and 200 take %.0f", few, many)
+	}
+}

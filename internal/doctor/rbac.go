@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cause"
@@ -20,11 +21,11 @@ import (
 // maxReviews bounds the number of reviews for one credential on one cluster.
 const maxReviews = 100
 
-// checkPermissions checks whether a cluster lets the credential do what the grants need. kubeconfig is
-// the path of the credential's kubeconfig, if it has one.
+// checkPermissions checks whether a cluster lets the credential do what the grants need.
 func (o *credentialSet) checkPermissions(
-	ctx context.Context, f *findings, r reviewer, cfg *config.Configuration, u rbac.Needs, kubeconfig string,
+	ctx context.Context, f *findings, r reviewer, cfg *config.Configuration, u rbac.Needs, c auth.CredentialConfig,
 ) {
+	kubeconfig := kubeconfigOf(c)
 	name, err := r.authenticate(ctx, r.lease)
 	if errors.Is(err, errNoServer) {
 		return // reported for the cluster
@@ -65,8 +66,7 @@ func (o *credentialSet) checkPermissions(
 		r.checkExcessPermissions(ctx, f, u)
 	}
 	constrained := r.checkImpersonation(ctx, f, u, rbac.ActingVerbs(cfg, u, "default"))
-	printed, _ := rbac.WithoutUnsafeGrants(cfg, u.Cluster, map[string]string{u.Credential: name})
-	r.checkNamespaces(ctx, f, rbac.NamespaceSamples(printed, u.Cluster, u.Credential, constrained))
+	r.checkNamespaces(ctx, f, rbac.NamespaceSamples(cfg, u.Printed(cfg, &c, name), constrained))
 }
 
 // isRefusedByGateway reports whether a gateway refuses the credential even for API discovery, which every client needs.

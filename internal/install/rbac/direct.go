@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -23,19 +24,45 @@ func withoutGrants(cfg *config.Configuration, unwanted func(config.Grant) bool) 
 	return &next
 }
 
+func isDirect(g *config.Grant) bool { return g.Impersonate.User == "" }
+
+// directRole is the role that a credential's direct grants need on one cluster.
+type directRole struct {
+	credential *auth.CredentialConfig
+	rules      ruleSet
+}
+
+// newDirectRole returns the role for needs that only direct grants have.
+func newDirectRole(cfg *config.Configuration, credential *auth.CredentialConfig, direct Needs) directRole {
+	r := Role{rules: ruleSet{}}
+	r.addNeeds(cfg, direct, false)
+	return directRole{credential, r.rules}
+}
+
 // directRoles returns the roles that a cluster's direct grants need.
-func directRoles(cfg *config.Configuration, cluster string) (all []Role) {
-	direct := withoutGrants(cfg, func(g config.Grant) bool { return g.Cluster != cluster || g.Impersonate.User != "" })
-	needs := needsOn(direct, cluster)
+func directRoles(cfg *config.Configuration, cluster string) (all []directRole) {
+	needs := needsOf(cfg, func(g *config.Grant) bool { return g.Cluster == cluster && isDirect(g) })
 	for i := range cfg.Credentials {
 		c := &cfg.Credentials[i]
 		if n := needs[credentialAt{c.Name, cluster}]; n != nil && !c.Caller {
-			r := Role{Credential: c.Name, rules: ruleSet{}}
-			r.addNeeds(direct, *n, false)
-			all = append(all, r)
+			all = append(all, newDirectRole(cfg, c, *n))
 		}
 	}
 	return all
+}
+
+// whyUnsafe says why the role is unsafe to print by default; "" if it is safe. user is the name of the
+// credential's user, if that is known.
+func (r directRole) whyUnsafe(user string) string {
+	switch {
+	case r.credential.Kubeconfig != nil && usercred.IsFile(r.credential.Kubeconfig.Path):
+		return "it is a user's own credential, whose permissions the role would widen"
+	case r.rules.allowsEverything():
+		return "the role would allow its user everything"
+	case user != "" && SubjectOf(user).Kind != "ServiceAccount":
+		return fmt.Sprintf("its user %q is not a service account, and may be a person", user)
+	}
+	return ""
 }
 
 // WithoutUnsafeGrants returns a copy of cfg without the cluster's direct grants whose roles are unsafe to
@@ -44,31 +71,27 @@ func directRoles(cfg *config.Configuration, cluster string) (all []Role) {
 func WithoutUnsafeGrants(
 	cfg *config.Configuration, cluster string, users map[string]string,
 ) (_ *config.Configuration, notes []string) {
-	stored := make(map[string]bool)
 	omitted := make(map[string]bool)
-	for i := range cfg.Credentials {
-		c := &cfg.Credentials[i]
-		stored[c.Name] = c.Kubeconfig != nil && usercred.IsFile(c.Kubeconfig.Path)
-	}
 	for _, r := range directRoles(cfg, cluster) {
-		var why string
-		switch user := users[r.Credential]; {
-		case stored[r.Credential]:
-			why = "it is a user's own credential, whose permissions the role would widen"
-		case r.rules.allowsEverything():
-			why = "the role would allow its user everything"
-		case user != "" && SubjectOf(user).Kind != "ServiceAccount":
-			why = fmt.Sprintf("its user %q is not a service account, and may be a person", user)
-		default:
-			continue
+		name := r.credential.Name
+		if why := r.whyUnsafe(users[name]); why != "" {
+			omitted[name] = true
+			notes = append(notes, fmt.Sprintf("credential %s gets no role for its grants without impersonation: %s "+
+				"(kuberelay rbac --credential=%[1]s prints the omitted role)", name, why))
 		}
-		omitted[r.Credential] = true
-		notes = append(notes, fmt.Sprintf("credential %s gets no role for its grants without impersonation: %s "+
-			"(kuberelay rbac --credential=%[1]s prints the omitted role)", r.Credential, why))
 	}
 	return withoutGrants(cfg, func(g config.Grant) bool {
-		return g.Cluster == cluster && g.Impersonate.User == "" && omitted[g.Credential]
+		return g.Cluster == cluster && isDirect(&g) && omitted[g.Credential]
 	}), notes
+}
+
+// Printed returns the part of a credential's needs that remains after [WithoutUnsafeGrants]. It does not visit
+// the grants of other credentials or clusters. user is the name of the credential's user, if that is known.
+func (n *Needs) Printed(cfg *config.Configuration, credential *auth.CredentialConfig, user string) Needs {
+	if credential.Caller || newDirectRole(cfg, credential, n.only(isDirect)).whyUnsafe(user) == "" {
+		return *n
+	}
+	return n.only(func(g *config.Grant) bool { return !isDirect(g) })
 }
 
 // RefusedGrants returns a note that names the clients with a refused grant for a cluster, or "" if there are none.
@@ -90,8 +113,8 @@ func DirectPermissions(cfg *config.Configuration, cluster string) map[string]str
 	notes := make(map[string]string)
 	for _, r := range directRoles(cfg, cluster) {
 		if len(r.rules) > 0 {
-			notes[r.Credential] = fmt.Sprintf("the role of credential %s gives its own user these permissions, "+
-				"which also apply without kuberelay: %s", r.Credential, r.rules)
+			notes[r.credential.Name] = fmt.Sprintf("the role of credential %s gives its own user these permissions, "+
+				"which also apply without kuberelay: %s", r.credential.Name, r.rules)
 		}
 	}
 	return notes

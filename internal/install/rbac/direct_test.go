@@ -37,6 +37,10 @@ listeners: [{name: local, address: "127.0.0.1:8001", mode: shared, cluster: prod
 			if !strings.Contains(omitted, test.omitted) || !strings.Contains(gives, test.gives) || (omitted == "") == (gives == "") {
 				t.Errorf("it omits %q and gives %q, want %q and %q", omitted, gives, test.omitted, test.gives)
 			}
+			printed := ByCredential(cfg)["own"][0].Printed(cfg, &cfg.Credentials[0], test.user)
+			if (len(printed.uses) == 0) != (test.omitted != "") {
+				t.Errorf("the printed needs are %+v, although it omits %q", printed.uses, omitted)
+			}
 		})
 	}
 }
@@ -45,7 +49,7 @@ func TestEachNamespaceWithARoleHasASample(t *testing.T) {
 	cfg := configuration(t)
 	for constrained, want := range map[bool]string{true: "team-a team-b", false: ""} {
 		var namespaces []string
-		for _, sample := range NamespaceSamples(cfg, "prod", "broker", constrained) {
+		for _, sample := range NamespaceSamples(cfg, *needsOn(cfg, "prod")[credentialAt{"broker", "prod"}], constrained) {
 			namespaces = append(namespaces, sample.Namespace)
 			if !strings.HasPrefix(sample.Verb, "impersonate-on:") {
 				t.Errorf("%v is no permission of constrained impersonation", sample)

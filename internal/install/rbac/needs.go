@@ -18,10 +18,17 @@ type Needs struct {
 	// Unconstrained are the clients that need the legacy verb impersonate.
 	Unconstrained []string
 
-	uses []use
+	grants []clientGrant
+	uses   []use
 	// listsNamespaces is true if a grant has listNamespaces, for which the credential's own user
 	// lists and watches namespaces.
 	listsNamespaces bool
+}
+
+// clientGrant is a grant with its client.
+type clientGrant struct {
+	client *config.Client
+	grant  *config.Grant
 }
 
 // use is an identity under which a client reaches the cluster, with the policy that applies.
@@ -32,14 +39,17 @@ type use struct {
 	policy string
 }
 
-// Of returns what grants need of a credential, for each cluster on which they use it, in the
+// ByCredential returns what grants need of each credential, for each cluster on which they use it, in the
 // order of the configuration.
-func Of(cfg *config.Configuration, credential string) []Needs {
-	needs := needsOf(cfg, func(g *config.Grant) bool { return g.Credential == credential })
-	var all []Needs
+func ByCredential(cfg *config.Configuration) map[string][]Needs {
+	byCluster := make(map[string][]*Needs)
+	for _, n := range needsOf(cfg, func(*config.Grant) bool { return true }) {
+		byCluster[n.Cluster] = append(byCluster[n.Cluster], n)
+	}
+	all := make(map[string][]Needs)
 	for i := range cfg.Clusters {
-		if n := needs[credentialAt{credential, cfg.Clusters[i].Name}]; n != nil {
-			all = append(all, *n)
+		for _, n := range byCluster[cfg.Clusters[i].Name] {
+			all[n.Credential] = append(all[n.Credential], *n)
 		}
 	}
 	return all
@@ -66,16 +76,32 @@ func needsOf(cfg *config.Configuration, selects func(*config.Grant) bool) map[cr
 			}
 			at := credentialAt{g.Credential, g.Cluster}
 			if all[at] == nil {
-				all[at] = &Needs{Cluster: g.Cluster, Credential: g.Credential, Whom: make(map[Attributes][]string)}
+				all[at] = newNeeds(at)
 			}
-			all[at].add(client, *g)
+			all[at].add(client, g)
 		}
 	}
 	return all
 }
 
+func newNeeds(at credentialAt) *Needs {
+	return &Needs{Cluster: at.cluster, Credential: at.credential, Whom: make(map[Attributes][]string)}
+}
+
+// only returns what some of the grants need.
+func (n *Needs) only(selects func(*config.Grant) bool) Needs {
+	part := newNeeds(credentialAt{n.Credential, n.Cluster})
+	for _, g := range n.grants {
+		if selects(g.grant) {
+			part.add(g.client, g.grant)
+		}
+	}
+	return *part
+}
+
 // add adds what one grant needs.
-func (n *Needs) add(client *config.Client, g config.Grant) {
+func (n *Needs) add(client *config.Client, g *config.Grant) {
+	n.grants = append(n.grants, clientGrant{client, g})
 	n.listsNamespaces = n.listsNamespaces || g.ListNamespaces == config.ListNamespacesAllowed
 	n.use(client.Name, use{as: g.Impersonate, mode: modeOf(g.Impersonate), policy: g.Policy})
 	for _, user := range client.AllowImpersonation.Users {

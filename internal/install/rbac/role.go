@@ -230,13 +230,9 @@ func ActingVerbs(cfg *config.Configuration, n Needs, namespace string) (verbs []
 
 // NamespaceSamples returns one permission for each namespace in which a credential's policies need a
 // Role. A cluster that denies the permission lacks that Role.
-func NamespaceSamples(cfg *config.Configuration, cluster, credential string, constrained bool) (all []Attributes) {
+func NamespaceSamples(cfg *config.Configuration, n Needs, constrained bool) (all []Attributes) {
 	r := Role{rules: ruleSet{}}
-	for _, n := range Of(cfg, credential) {
-		if n.Cluster == cluster {
-			r.addNeeds(cfg, n, constrained)
-		}
-	}
+	r.addNeeds(cfg, n, constrained)
 	for _, namespace := range r.rules.namespaces() {
 		rules := r.rules[namespace]
 		rule := rules[len(rules)-1] // the policies' rules come last

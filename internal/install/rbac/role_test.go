@@ -93,10 +93,10 @@ func TestOnlyClustersOfGrantsNeedACredential(t *testing.T) {
 	cfg := &config.Configuration{Clusters: []config.Cluster{{Name: "a"}, {Name: "b"}}, Clients: []config.Client{
 		{Name: "x", Grants: []config.Grant{{Cluster: "b", Credential: "c"}}},
 	}}
-	if got := Of(cfg, "c"); len(got) != 1 || got[0].Cluster != "b" || len(got[0].Whom) != 0 || len(got[0].Unconstrained) != 0 {
+	if got := ByCredential(cfg)["c"]; len(got) != 1 || got[0].Cluster != "b" || len(got[0].Whom) != 0 || len(got[0].Unconstrained) != 0 {
 		t.Errorf("%+v, want cluster b with nobody to impersonate", got)
 	}
-	if got := Of(cfg, "other"); got != nil {
+	if got := ByCredential(cfg)["other"]; got != nil {
 		t.Errorf("%+v, want none", got)
 	}
 }

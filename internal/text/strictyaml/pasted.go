@@ -67,20 +67,34 @@ func (p Problems) ExplainPasted(data []byte) {
 	if len(p) == 0 {
 		return
 	}
-	lines := strings.Split(string(textfile.Decode(data)), "\n")
+	pasted := pastedByLine(string(textfile.Decode(data)))
 	for _, problem := range p {
-		first := problem.Line
-		if problem.Path == "" {
-			first = 1
-		}
-		for n := min(problem.Line, len(lines)); n >= max(first, 1); n-- {
-			code, _, _ := strings.Cut(" "+lines[n-1], " #")
-			if description, column := firstPasted(code); description != "" {
-				problem.Err = fmt.Errorf("%w; line %d, column %d has %s", problem.Err, n, column-1, description)
-				break
+		i, onItsLine := slices.BinarySearchFunc(pasted, problem.Line, func(c pastedCharacter, line int) int { return c.line - line })
+		if !onItsLine {
+			if problem.Path != "" || i == 0 {
+				continue
 			}
+			i--
+		}
+		c := pasted[i]
+		problem.Err = fmt.Errorf("%w; line %d, column %d has %s", problem.Err, c.line, c.column, c.description)
+	}
+}
+
+type pastedCharacter struct {
+	line, column int // from 1
+	description  string
+}
+
+// pastedByLine returns the first pasted character of each line that has one outside its comment.
+func pastedByLine(text string) (all []pastedCharacter) {
+	for i, line := range strings.Split(text, "\n") {
+		code, _, _ := strings.Cut(" "+line, " #")
+		if description, position := firstPasted(code); description != "" {
+			all = append(all, pastedCharacter{i + 1, position - 1, description})
 		}
 	}
+	return all
 }
 
 // Pasted returns a sentence for each string in a decoded value that has a typographic or invisible

@@ -2,6 +2,7 @@ package strictyaml
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,5 +75,18 @@ func TestATimeMayHaveABlankInPlaceOfTheT(t *testing.T) {
 func TestACodeFenceIsNamed(t *testing.T) {
 	if _, err := Decode([]byte("```yaml\nname: a\n```\n"), &pastedInto{}); err == nil || !strings.Contains(err.Error(), "code fence") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestALineIsSearchedOnceForAllItsProblems(t *testing.T) {
+	line := []byte(strings.Repeat("a: b, ", 100))
+	for _, path := range []string{"a", ""} {
+		allocations := func(n int) float64 {
+			problems := slices.Repeat(Problems{{Line: 1, Path: path, Err: errors.New("wrong")}}, n)
+			return testing.AllocsPerRun(1, func() { problems.ExplainPasted(line) })
+		}
+		if one, many := allocations(1), allocations(100); many > one+10 {
+			t.Errorf("with the path %q, 1 problem takes %.0f allocations, and 100 take %.0f", path, one, many)
+		}
 	}
 }

@@ -193,9 +193,12 @@ func (n Node) withoutMergeKey() []*yaml.Node {
 	return n.Content
 }
 
-// equal reports whether other exists, and has the value of n.
+// equal reports whether other exists, and has the value of n. It ignores merge keys, whose fields are written out.
 func (n Node) equal(other Node) bool {
-	return other.Node != nil && sameValue(n.Clone().Node, other.Clone().Node)
+	if other.Node == nil || n.Kind != other.Kind || n.Value != other.Value {
+		return false
+	}
+	return slices.EqualFunc(n.withoutMergeKey(), other.withoutMergeKey(), func(a, b *yaml.Node) bool { return Node{a}.equal(Node{b}) })
 }
 
 func (n Node) copyComments(from Node) {

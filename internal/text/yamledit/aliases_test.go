@@ -205,3 +205,16 @@ func TestAnEditKeepsTheCommentsOfEmptyDocuments(t *testing.T) {
 		t.Errorf("%q, %v, want %q", got, err, want)
 	}
 }
+
+func TestRestoringAnAliasDoesNotCopyItsValue(t *testing.T) {
+	allocations := func(items int) float64 {
+		d, err := Parse([]byte("- &all [" + strings.Repeat("{a: b}, ", items) + "]\n" + strings.Repeat("- *all\n", 100)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return testing.AllocsPerRun(1, func() { d.withAliases() })
+	}
+	if small, large := allocations(1), allocations(20); large > 3*small {
+		t.Errorf("100 aliases of 1 item take %.0f allocations, and of 20 items %.0f", small, large)
+	}
+}

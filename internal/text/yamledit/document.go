@@ -117,7 +117,9 @@ func (n Node) AddNode(value Node) { n.Content = append(n.Content, value.Node) }
 // Clone returns a deep copy. It drops comments, because they describe the original, and also anchors and merge keys.
 func (n Node) Clone() Node {
 	c := &yaml.Node{Kind: n.Kind, Style: n.Style, Tag: n.Tag, Value: n.Value}
-	for _, child := range n.withoutMergeKey() {
+	children := n.withoutMergeKey()
+	c.Content = slices.Grow(c.Content, len(children))
+	for _, child := range children {
 		c.Content = append(c.Content, Node{child}.Clone().Node)
 	}
 	return Node{c}

@@ -3,6 +3,7 @@
 package bounded
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -41,12 +42,16 @@ func (l Limit) ReadFile(path string) ([]byte, error) {
 // ReadAll is [io.ReadAll] with a limit, for an input that errors call name. A regular file that is too large is
 // not read at all. A pipe or a device has no size, and is read up to the limit.
 func (l Limit) ReadAll(r io.Reader, name string) ([]byte, error) {
+	var size int64
 	if f, ok := r.(fs.File); ok {
-		if info, err := f.Stat(); err == nil && l.isExceededBy(info) {
-			return nil, l.refuse(name)
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			size = info.Size()
 		}
 	}
-	content, err := io.ReadAll(io.LimitReader(r, int64(l)+1))
+	if size > int64(l) {
+		return nil, l.refuse(name)
+	}
+	content, err := readAll(io.LimitReader(r, int64(l)+1), size)
 	if err != nil {
 		return nil, err
 	}
@@ -56,17 +61,23 @@ func (l Limit) ReadAll(r io.Reader, name string) ([]byte, error) {
 	return content, nil
 }
 
+// readAll is [io.ReadAll] with one allocation, if the input has the expected size. Zero means an unknown size.
+func readAll(r io.Reader, size int64) ([]byte, error) {
+	if size <= 0 {
+		return io.ReadAll(r)
+	}
+	content := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+	_, err := content.ReadFrom(r)
+	return content.Bytes(), err
+}
+
 // Check refuses a regular file that is too large, without opening it. It leaves any other problem to whoever
 // reads or writes the file.
 func (l Limit) Check(path string) error {
-	if info, err := os.Stat(path); err == nil && l.isExceededBy(info) {
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() > int64(l) {
 		return l.refuse(path)
 	}
 	return nil
-}
-
-func (l Limit) isExceededBy(info fs.FileInfo) bool {
-	return info.Mode().IsRegular() && info.Size() > int64(l)
 }
 
 func (l Limit) refuse(name string) error {

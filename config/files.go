@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -237,14 +236,15 @@ func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	if err == nil {
 		err = fileperm.Public(t.ClientCAFile)
 	}
+	cas := pemcert.ParseBundle(pem)
 	switch {
 	case err != nil:
 		p.add(field+".clientCAFile", fileperm.DeniedPublic(t.ClientCAFile, err))
-	case !x509.NewCertPool().AppendCertsFromPEM(pem):
+	case cas == nil:
 		p.add(field+".clientCAFile", cmp.Or(textfile.CheckPEM(t.ClientCAFile, pem),
 			fmt.Errorf("%s does not contain a PEM certificate", t.ClientCAFile)))
 	case filepath.IsAbs(t.ClientCRLFile):
-		_, err := crl.Read(t.ClientCRLFile, pemcert.Parse(pem))
+		_, err := crl.Read(t.ClientCRLFile, cas.Certificates)
 		p.add(field+".clientCRLFile", fileperm.DeniedPublic(t.ClientCRLFile, err))
 	}
 }

@@ -38,6 +38,7 @@ type tlsState struct {
 	config   *tls.Config
 	caDigest caDigest
 	issuers  []*x509.Certificate // the client CAs
+	bundle   *pemcert.Bundle     // of issuers; while it is kept, other listeners share it
 	expires  expiry.Dates        // of the listener's chain
 	seen     filestate.State
 	failure  string // why the current files cannot be used; "" if they are in use
@@ -114,14 +115,16 @@ func (c *Certificates) read() (*tlsState, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.config.ClientCAs = x509.NewCertPool()
-	if !s.config.ClientCAs.AppendCertsFromPEM(pem) {
+	cas := pemcert.ParseBundle(pem)
+	if cas == nil {
 		return nil, cmp.Or(textfile.CheckPEM("client CA file "+c.files.ClientCAFile, pem),
 			fmt.Errorf("client CA file %s: contains no PEM certificate", c.files.ClientCAFile))
 	}
 	s.config.ClientAuth = tls.RequestClientCert // see [tlsState.verify]
 	s.caDigest = sha256.Sum256(pem)
-	s.issuers = pemcert.Parse(pem)
+	s.config.ClientCAs = cas.Pool
+	s.issuers = cas.Certificates
+	s.bundle = cas
 	return s, nil
 }
 

@@ -13,10 +13,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/run/parsecache"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// Read parses a file that no other user may write.
+// Read parses a file that no other user may write. Those who read the same content for the same CAs share the result.
 func Read(path string, authorities []*x509.Certificate) (*Lists, error) {
 	if err := fileperm.Public(path); err != nil {
 		return nil, err
@@ -25,11 +26,40 @@ func Read(path string, authorities []*x509.Certificate) (*Lists, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := Parse(file, authorities)
+	all, err := parseOnce(file, authorities)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	all.digest = sha256.Sum256(file)
+	return all, nil
+}
+
+// A large file takes tenths of a second to parse, or to reject, and the listeners of all clusters may name it.
+var (
+	accepted parsecache.Cache[Lists]
+	rejected parsecache.Cache[error]
+)
+
+// parseOnce is [Parse] with a cache.
+func parseOnce(file []byte, authorities []*x509.Certificate) (*Lists, error) {
+	digest := sha256.Sum256(file)
+	inputs := [][]byte{digest[:]}
+	for _, a := range authorities {
+		inputs = append(inputs, a.Raw)
+	}
+	key := parsecache.KeyOf(inputs...)
+	if all := accepted.Load(key); all != nil {
+		return all, nil
+	}
+	if err := rejected.Load(key); err != nil {
+		return nil, *err
+	}
+	all, err := Parse(file, authorities)
+	if err != nil {
+		rejected.Store(key, &err)
+		return nil, err
+	}
+	all.digest = digest
+	accepted.Store(key, all)
 	return all, nil
 }
 

@@ -23,10 +23,10 @@ func ReadIssuerCA(file string) (*x509.CertPool, []byte, error) {
 	if err := fileperm.Public(file); err != nil {
 		return nil, nil, err
 	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
+	cas := ParseBundle(pem)
+	if cas == nil {
 		return nil, nil, cmp.Or(textfile.CheckPEM(file, pem),
 			errors.New(file+" has no certificate in PEM: want those with which the issuer's certificate is verified"))
 	}
-	return pool, pem, nil
+	return cas.Pool, pem, nil
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
+	"github.com/kuberelay/kuberelay/internal/run/parsecache"
 )
 
 // Load is [clientcmd.LoadFromFile] with a size limit.
@@ -24,7 +25,7 @@ func Load(path string) (*api.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, err := clientcmd.Load(text)
+	file, err := parse(text)
 	if err != nil {
 		return nil, err
 	}
@@ -41,6 +42,23 @@ func Load(path string) (*api.Config, error) {
 		context.LocationOfOrigin = path
 	}
 	return file, nil
+}
+
+// parsed spares parsing a file of many contexts once for each of them.
+var parsed parsecache.Cache[api.Config]
+
+// parse is [clientcmd.Load] with a cache. The caller may modify the result.
+func parse(text []byte) (*api.Config, error) {
+	key := parsecache.KeyOf(text)
+	if file := parsed.Load(key); file != nil {
+		return file.DeepCopy(), nil
+	}
+	file, err := clientcmd.Load(text)
+	if err != nil {
+		return nil, err
+	}
+	parsed.Store(key, file)
+	return file.DeepCopy(), nil
 }
 
 func orEmpty[T any](entries map[string]T) map[string]T {

@@ -103,3 +103,31 @@ func TestAKubeconfigThatIsTooLargeIsRefused(t *testing.T) {
 	_, err := RulesForList([]string{file(t, ""), path}).Load()
 	wantTooLarge(t, err, path)
 }
+
+func TestAFileIsNotParsedAgainForEachOfItsUsers(t *testing.T) {
+	text := "contexts:\n"
+	for i := range 20 {
+		text += fmt.Sprintf("- {name: c%d, context: {cluster: c, user: u}}\n", i)
+	}
+	path := file(t, text)
+	parsing := testing.AllocsPerRun(1, func() { clientcmd.LoadFromFile(path) })
+	if loading := testing.AllocsPerRun(20, func() { Load(path) }); loading > parsing/2 {
+		t.Errorf("loading again takes %.0f allocations, and parsing %.0f", loading, parsing)
+	}
+}
+
+func TestFilesWithTheSameContentHaveSeparateResults(t *testing.T) {
+	const text = "clusters: [{name: c, cluster: {server: https://a}}]"
+	for range 3 {
+		path := file(t, text)
+		k, err := Load(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := k.Clusters["c"]
+		if c.Server != "https://a" || c.LocationOfOrigin != path {
+			t.Errorf("%s has %+v", path, c)
+		}
+		c.Server = "https://b"
+	}
+}

@@ -53,14 +53,19 @@ func Assess(all []Certificate, cfg *config.Configuration, status *admin.Status, 
 			a.cutoffs[cutoff.Holder] = append(a.cutoffs[cutoff.Holder], name)
 		}
 	}
+	type trustFiles struct{ ca, crl string }
+	distinct := make(map[trustFiles]bool) // each copy of a CA would cost a signature check for each certificate
 	for i := range cfg.Listeners {
 		if t := cfg.Listeners[i].TLS; t != nil {
-			// kuberelay check reports a file that cannot be used.
-			authorities, _ := authority.ReadChain(t.ClientCAFile)
-			a.authorities = append(a.authorities, authorities...)
-			if lists, err := crl.Read(t.ClientCRLFile, authorities); err == nil {
-				a.lists = append(a.lists, lists)
-			}
+			distinct[trustFiles{t.ClientCAFile, t.ClientCRLFile}] = true
+		}
+	}
+	for files := range distinct {
+		// kuberelay check reports a file that cannot be used.
+		authorities, _ := authority.ReadChain(files.ca)
+		a.authorities = append(a.authorities, authorities...)
+		if lists, err := crl.Read(files.crl, authorities); err == nil {
+			a.lists = append(a.lists, lists)
 		}
 	}
 	for i := range all {

@@ -32,7 +32,7 @@ var durationBuckets = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 
 // Series that are known in advance exist from the start with value 0, so that
 // rate() sees the first event.
 type Metrics struct {
-	registry  *prometheus.Registry
+	registry  *Registry
 	readState atomic.Pointer[func() GaugeState] // see [Metrics.Gauges]
 
 	requests        *prometheus.CounterVec
@@ -96,7 +96,7 @@ type Build struct {
 // runtime's and the process's, on a new registry.
 func NewMetrics(b Build) *Metrics {
 	m := &Metrics{
-		registry: prometheus.NewRegistry(),
+		registry: newRegistry(),
 		requests: counter("requests_total", "Completed requests, by kind of request and the HTTP status sent to the client.",
 			"listener", "cluster", "client", "verb", "group", "resource", "code"),
 		requestDuration: histogram("request_duration_seconds",
@@ -206,7 +206,7 @@ func NewMetrics(b Build) *Metrics {
 }
 
 // Registry is the registry that /metrics serves.
-func (m *Metrics) Registry() *prometheus.Registry { return m.registry }
+func (m *Metrics) Registry() *Registry { return m.registry }
 
 // RetryBudgetExhausted counts an attempt that was not made because the
 // cluster's retry budget was exhausted.

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
@@ -74,13 +73,13 @@ func (c Config) Validate() error {
 
 // Options are what the server serves.
 type Options struct {
-	Status   func() Status        // for /api/v1/status; required
-	Ready    func() error         // nil if load balancers should send every cluster's clients here, else why not; required
-	Moving   func() error         // nil if no part of the process is stuck, else which parts are, and since when; may be nil
-	Registry *prometheus.Registry // for /metrics; required
-	Log      *zap.Logger          // nil: none
-	Source   string               // the name of the address option in errors; default "--admin-address"
-	Hosts    string               // the name of the option for Config.Hosts in responses; empty if it cannot be set
+	Status   func() Status // for /api/v1/status; required
+	Ready    func() error  // nil if load balancers should send every cluster's clients here, else why not; required
+	Moving   func() error  // nil if no part of the process is stuck, else which parts are, and since when; may be nil
+	Registry *Registry     // for /metrics; required
+	Log      *zap.Logger   // nil: none
+	Source   string        // the name of the address option in errors; default "--admin-address"
+	Hosts    string        // the name of the option for Config.Hosts in responses; empty if it cannot be set
 
 	// MetricsOnly serves only /metrics, /healthz and /readyz. For load balancers, the two health
 	// endpoints then accept any Host, and a connection may begin with a PROXY header.

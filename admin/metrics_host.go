@@ -37,11 +37,3 @@ func (h *hostState) Collect(to chan<- prometheus.Metric) {
 		}
 	})
 }
-
-func boolGauge(desc *prometheus.Desc, on bool, labels ...string) prometheus.Metric {
-	value := 0.0
-	if on {
-		value = 1
-	}
-	return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
-}

@@ -26,6 +26,11 @@ type GaugeState struct {
 // Gauges exports what read returns at each scrape. read must not block.
 func (m *Metrics) Gauges(read func() GaugeState) { m.readState.Store(&read) }
 
+var (
+	upstreamStateLabels = labelPairs("state", upstreamStates)
+	breakerStateLabels  = labelPairs("state", breakerStates)
+)
+
 // stateGauges collects the gauges that depend on a [GaugeState].
 type stateGauges struct{ *Metrics }
 
@@ -71,15 +76,16 @@ func (g stateGauges) collectUpstreams(to chan<- prometheus.Metric, clusters []Cl
 		}
 	}
 	for key, u := range byLabels {
-		for _, state := range upstreamStates {
-			to <- boolGauge(g.upstreamState, state == u.State, key.cluster, key.upstream, state)
+		cluster, upstream := labelPair("cluster", key.cluster), labelPair("upstream", key.upstream)
+		for _, state := range upstreamStateLabels {
+			to <- newPairedGauge(g.upstreamState, oneIf(state.GetValue() == u.State), cluster, state, upstream)
 		}
-		for _, state := range breakerStates {
-			to <- boolGauge(g.breakerState, state == u.Breaker, key.cluster, key.upstream, state)
+		for _, state := range breakerStateLabels {
+			to <- newPairedGauge(g.breakerState, oneIf(state.GetValue() == u.Breaker), cluster, state, upstream)
 		}
-		to <- boolGauge(g.upstreamFailing, u.Failing != nil, key.cluster, key.upstream)
-		to <- boolGauge(g.upstreamPrivate, cause.Cause(u.Cause) == cause.Private, key.cluster, key.upstream)
-		to <- constGauge(g.upstreamClients, float64(u.Clients), key.cluster, key.upstream)
+		to <- newPairedGauge(g.upstreamFailing, oneIf(u.Failing != nil), cluster, upstream)
+		to <- newPairedGauge(g.upstreamPrivate, oneIf(cause.Cause(u.Cause) == cause.Private), cluster, upstream)
+		to <- newPairedGauge(g.upstreamClients, float64(u.Clients), cluster, upstream)
 		if u.Version != "" {
 			to <- constGauge(g.upstreamInfo, 1, key.cluster, key.upstream, label(u.Version), label(u.APIVersion))
 		}
@@ -155,10 +161,6 @@ func isZero(g prometheus.Gauge) bool {
 	var m dto.Metric
 	_ = g.Write(&m) // cannot fail for a gauge
 	return m.GetGauge().GetValue() == 0
-}
-
-func constGauge(desc *prometheus.Desc, value float64, labels ...string) prometheus.Metric {
-	return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 }
 
 func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }

@@ -2,8 +2,11 @@ package admin
 
 import (
 	"compress/gzip"
+	"io"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 )
 
 // minCompressSize is the smallest body that is worth compressing. The status page fetches the status
@@ -18,9 +21,76 @@ func writeCompressed(w http.ResponseWriter, r *http.Request, body []byte) {
 		return
 	}
 	w.Header().Set("Content-Encoding", "gzip")
-	packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
-	_, _ = packed.Write(body)                           // the client may be gone
-	_ = packed.Close()
+	packed := newGzipWriter(w)
+	_, _ = packed.Write(body) // the client may be gone
+	packed.finish()
+}
+
+// gzipWriter compresses at the fastest level.
+type gzipWriter struct{ *gzip.Writer }
+
+var gzipWriters = sync.Pool{New: func() any {
+	w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
+	return gzipWriter{w}
+}}
+
+func newGzipWriter(to io.Writer) gzipWriter {
+	w := gzipWriters.Get().(gzipWriter)
+	w.Reset(to)
+	return w
+}
+
+// finish ends the compressed stream. w must not be used afterwards.
+func (w gzipWriter) finish() {
+	_ = w.Close() // the client may be gone
+	w.Reset(nil)  // or the pool would keep the response
+	gzipWriters.Put(w)
+}
+
+// withFastGzip compresses in the place of a promhttp handler, which has no option for the level. It does so only
+// if gzip is all that the client names, as Prometheus does, and leaves any negotiation to the handler.
+func withFastGzip(metrics http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !slices.Equal(r.Header.Values("Accept-Encoding"), []string{"gzip"}) {
+			metrics.ServeHTTP(w, r)
+			return
+		}
+		r = r.Clone(r.Context())
+		r.Header.Del("Accept-Encoding")
+		response := &gzipResponse{ResponseWriter: w}
+		metrics.ServeHTTP(response, r)
+		response.WriteHeader(http.StatusOK)
+		if response.packed.Writer != nil {
+			response.packed.finish()
+		}
+	})
+}
+
+// gzipResponse compresses a response, unless that is an error.
+type gzipResponse struct {
+	http.ResponseWriter
+	started bool
+	packed  gzipWriter // zero for an error
+}
+
+func (r *gzipResponse) WriteHeader(code int) {
+	if r.started {
+		return
+	}
+	r.started = true
+	if code == http.StatusOK {
+		r.Header().Set("Content-Encoding", "gzip")
+		r.packed = newGzipWriter(r.ResponseWriter)
+	}
+	r.ResponseWriter.WriteHeader(code)
+}
+
+func (r *gzipResponse) Write(b []byte) (int, error) {
+	r.WriteHeader(http.StatusOK)
+	if r.packed.Writer == nil {
+		return r.ResponseWriter.Write(b)
+	}
+	return r.packed.Write(b)
 }
 
 // acceptsGzip reports whether Accept-Encoding lists gzip without a q-value. A q-value could be 0, and

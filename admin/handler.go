@@ -38,10 +38,10 @@ func newPages(o Options, isOperator func(context.Context) bool) (*pages, error) 
 // handler serves the pages. The caller adds the checks of [guard].
 func (s *pages) handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/metrics", promhttp.HandlerFor(s.options.Registry, promhttp.HandlerOpts{
+	mux.Handle("/metrics", withFastGzip(promhttp.HandlerFor(s.options.Registry, promhttp.HandlerOpts{
 		ErrorLog: s.errorLog, ErrorHandling: promhttp.ContinueOnError,
 		EnableOpenMetrics: true, MaxRequestsInFlight: maxScrapes,
-	}))
+	})))
 	mux.HandleFunc("/healthz", s.healthz)
 	mux.HandleFunc("/readyz", s.readyz)
 	if s.options.MetricsOnly {

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"container/list"
 	"net/http"
 	"sync"
@@ -11,6 +10,9 @@ import (
 // maxUnsent bounds the total bytes of responses that clients have not read yet. The latest response is
 // kept even if it alone exceeds the bound.
 const maxUnsent = 32 << 20
+
+// chunkSize is the size up to which the chunks of a response's body grow.
+const chunkSize = 128 << 10
 
 // responseBuffer buffers each response and sends it after the handler has returned. A slow client
 // therefore holds neither one of the maxScrapes slots nor a busy connection, which the limiter would
@@ -25,7 +27,8 @@ type responseBuffer struct {
 type response struct {
 	header http.Header
 	code   int
-	body   bytes.Buffer
+	body   [][]byte // in chunks, because a buffer that doubles would allocate up to four times the size
+	size   int      // of the body
 
 	control *http.ResponseController // of the connection
 	element *list.Element            // element of responseBuffer.unsent, or nil; guarded by responseBuffer.mu
@@ -41,7 +44,13 @@ func (r *response) WriteHeader(code int) {
 
 func (r *response) Write(b []byte) (int, error) {
 	r.WriteHeader(http.StatusOK)
-	return r.body.Write(b)
+	if n := len(r.body); n == 0 || len(b) > cap(r.body[n-1])-len(r.body[n-1]) {
+		r.body = append(r.body, make([]byte, 0, max(len(b), min(r.size, chunkSize))))
+	}
+	last := &r.body[len(r.body)-1]
+	*last = append(*last, b...)
+	r.size += len(b)
+	return len(b), nil
 }
 
 // handler sends the responses of h after h has returned.
@@ -53,7 +62,9 @@ func (o *responseBuffer) handler(h http.Handler) http.Handler {
 		o.add(made)
 		defer o.remove(made)
 		w.WriteHeader(made.code)
-		_, _ = w.Write(made.body.Bytes()) // the client may be gone
+		for _, chunk := range made.body {
+			_, _ = w.Write(chunk) // the client may be gone
+		}
 	})
 }
 
@@ -61,7 +72,7 @@ func (o *responseBuffer) handler(h http.Handler) http.Handler {
 func (o *responseBuffer) add(r *response) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.bytes += r.body.Len(); o.bytes > maxUnsent && o.unsent.Len() > 0; {
+	for o.bytes += r.size; o.bytes > maxUnsent && o.unsent.Len() > 0; {
 		oldest := o.unsent.Front().Value.(*response)
 		// Set the deadline under mu, or it could affect the connection's next response.
 		_ = oldest.control.SetWriteDeadline(time.Now()) // fails on a closed connection
@@ -80,7 +91,7 @@ func (o *responseBuffer) remove(r *response) {
 func (o *responseBuffer) removeLocked(r *response) {
 	if r.element != nil {
 		o.unsent.Remove(r.element)
-		o.bytes -= r.body.Len()
+		o.bytes -= r.size
 		r.element = nil
 	}
 }

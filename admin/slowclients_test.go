@@ -2,9 +2,11 @@ package admin
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,5 +67,22 @@ func TestTheOldestUnreadResponseMakesRoom(t *testing.T) {
 	}
 	if _, err := io.Copy(io.Discard, first.Body); err == nil {
 		t.Errorf("both responses were kept, although they have more than %d bytes", maxUnsent)
+	}
+}
+
+func TestABufferedResponseTakesLittleMoreThanItsSize(t *testing.T) {
+	var r response
+	var want []byte
+	for i := range 600 {
+		part := bytes.Repeat([]byte{byte(i)}, 10*i)
+		r.Write(part)
+		want = append(want, part...)
+	}
+	allocated := 0
+	for _, chunk := range r.body {
+		allocated += cap(chunk)
+	}
+	if !bytes.Equal(slices.Concat(r.body...), want) || r.size != len(want) || allocated > len(want)+2*chunkSize {
+		t.Errorf("of %d bytes, it counts %d and allocates %d, or has others", len(want), r.size, allocated)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -32,13 +33,14 @@ type decisions struct {
 	revocations *revocation.Service
 	webhook     *webhook.Notifier
 	shells      *recording.Recorder // a revocation names the exec sessions that it has ended
+
+	mayLackRevocations atomic.Bool // the state file was lost, and no peer has made up for that
 }
 
 // newDecisions opens the state file. Gossip does not exist yet, so the grants reach it through the
 // enforcer.
 func newDecisions(b *base, cs *clients) (*decisions, error) {
-	b.ensureStateFile()
-	store, err := decision.Open(b.initial.StateFile, b.log, b.pulse.Of(stuckState))
+	store, err := b.openStore()
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +48,7 @@ func newDecisions(b *base, cs *clients) (*decisions, error) {
 	d.webhook = d.newWebhook()
 	d.enforcer = enforce.New(enforce.Options{
 		Store: d.store, Access: &cs.access, Registry: &d.registry, Users: cs.users,
-		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add, Replaced: d.replacedCertificates(),
+		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add, Replaced: d.noteLoss(),
 		Recorder: cs.recorder,
 	})
 	d.grants = grant.New(grant.Options{

@@ -66,7 +66,7 @@ func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err err
 		Self: func() gossip.NodeInfo {
 			return gossip.NodeInfo{
 				Version: h.options.Version, ConfigHash: h.current.Load().hash,
-				Started: *h.life.started.Load(), Drained: !h.drainedSince().IsZero(), StateLost: h.enforcer.RefusesReplaced(),
+				Started: *h.life.started.Load(), Drained: !h.drainedSince().IsZero(), StateLost: d.mayLackRevocations.Load(),
 			}
 		},
 		Load: func() gossip.Load {

@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,8 +15,10 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
@@ -66,4 +70,73 @@ func TestATokenOfAnotherHostRevokesItsOwnerOrNobody(t *testing.T) {
 	if done, err := operator.Revoke(t.Context(), tokenOf("bob"), 0, ""); err != nil || done.UnixUser != "kr-bob" {
 		t.Errorf("Bob's token: %+v, %v", done, err)
 	}
+}
+
+func TestAMissingStateFileIsLostOnlyIfItHasHeldARevocation(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		revokes, newCA, lost bool
+		deleted              string
+	}{
+		"the file":           {revokes: true, deleted: "state/state.json", lost: true},
+		"its directory":      {revokes: true, deleted: "state", lost: true},
+		"no revocation":      {deleted: "state/state.json"},
+		"a new installation": {revokes: true, deleted: "state", newCA: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			start := func(ownCA bool) *testdaemon.Shared {
+				if err := os.MkdirAll(filepath.Join(dir, "state"), 0o700); err != nil {
+					t.Fatal(err)
+				}
+				return testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
+					cfg.StateFile = filepath.Join(dir, "state", "state.json")
+					cfg.Audit.File = filepath.Join(dir, "audit.log")
+					if ownCA {
+						r.File(authority.CertFile, string(r.CA.PEM))
+					}
+				})
+			}
+			r := start(false)
+			if c.revokes {
+				r.Revoke("bob")
+			}
+			testdaemon.Stop(t, r.Daemon)
+			if err := os.RemoveAll(filepath.Join(dir, c.deleted)); err != nil {
+				t.Fatal(err)
+			}
+			r = start(c.newCA)
+			if loss := decision.Loss(filepath.Join(dir, "state", "state.json")); (loss != nil) != c.lost {
+				t.Fatalf("the loss is %v", loss)
+			}
+			r.Await("the status agrees", func() bool { return (r.Daemon.Status().StateLost != "") == c.lost })
+		})
+	}
+}
+
+func TestAHostTellsOfItsLossUntilAPeerHasMadeUpForIt(t *testing.T) {
+	t.Parallel()
+	h := newHosts(t, 1)
+	observer := h.peer("observer") // it describes no daemon, so it makes up for nothing
+	tells := func(lost bool) func() bool {
+		return func() bool {
+			return slices.ContainsFunc(observer.Snapshot().Peers, func(p gossip.Peer) bool {
+				return p.Name == "a" && !p.Started.IsZero() && p.StateLost == lost
+			})
+		}
+	}
+	a := h.start("a", "alice")
+	if _, err := a.Daemon.Revoke("alice", time.Time{}, ""); err != nil {
+		t.Fatal(err)
+	}
+	h.stop(a)
+	state := filepath.Join(h.dir, "a.json")
+	if err := os.Remove(state); err != nil {
+		t.Fatal(err)
+	}
+	h.start("a", "alice")
+	testdaemon.Eventually(t, "a tells of its loss", tells(true))
+	h.start("b", "alice")
+	testdaemon.Eventually(t, "a has recovered", tells(false))
+	testdaemon.Eventually(t, "a no longer warns", func() bool { return decision.Loss(state) == nil })
 }

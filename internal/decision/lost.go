@@ -48,7 +48,7 @@ func (s *Store) MarkRecovered() { s.changeSoon(func(next *State) { next.Recovere
 func ForgetLoss(path string) error { return os.Remove(path + lostSuffix) }
 
 func describeLoss(path string) error {
-	return fmt.Errorf("certificates were issued, but this host started without its state file, so it has only the revocations that other hosts remember. "+
-		"Until it reaches one that has its state, it accepts only each user's latest certificate. "+
+	return fmt.Errorf("this host started without its state file, so it has only the revocations that other hosts remember. "+
+		"Until it reaches one that has its state, it refuses each certificate that has a later one on record. "+
 		"Stop kuberelay and any socket units, and restore %s, or revoke again what is missing. Then delete %[1]s%s", path, lostSuffix)
 }

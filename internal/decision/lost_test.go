@@ -4,6 +4,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 func TestALossIsReportedUntilItsNoteIsDeleted(t *testing.T) {
@@ -18,5 +23,33 @@ func TestALossIsReportedUntilItsNoteIsDeleted(t *testing.T) {
 		if os.Remove(path + ".lost"); Loss(path) != nil {
 			t.Error("the loss is still reported")
 		}
+	}
+}
+
+func TestMarksAreLeftOnceTheFileHasARevocation(t *testing.T) {
+	dir := t.TempDir()
+	open := func(m Marks) *Store {
+		t.Helper()
+		s, err := Open(filepath.Join(dir, "state.json"), zap.NewNop(), stall.Subject{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.LeaveMarks(m)
+		return s
+	}
+	marks := Marks{Paths: []string{filepath.Join(dir, "missing", "mark"), filepath.Join(dir, "mark")}, Installation: "first"}
+	s := open(marks)
+	if err := s.Drain("prod", "a", true); err != nil || marks.Exist() {
+		t.Errorf("after a drain: %v; marked: %t", err, marks.Exist())
+	}
+	if err := s.Revoke("ann", time.Time{}, ""); err != nil || !marks.Exist() {
+		t.Errorf("after a revocation: %v; marked: %t", err, marks.Exist())
+	}
+	marks.Installation = "second"
+	if marks.Exist() {
+		t.Error("the mark of another installation counts")
+	}
+	if open(marks); !marks.Exist() {
+		t.Error("a file that already has a revocation gets no mark")
 	}
 }

@@ -227,6 +227,7 @@ func (s *Store) write(state *State) error {
 		return errors.New("the file was deleted as soon as it was written")
 	}
 	s.file = stateFile{seen, *state, restored}
+	s.marks.leave(state)
 	s.logDropped(&found, state)
 	return nil
 }

@@ -31,6 +31,7 @@ type Store struct {
 
 	writing sync.Mutex // held while the file is written; taken before mu
 	file    stateFile  // guarded by writing
+	marks   Marks      // guarded by writing
 	backups backups
 
 	mu      sync.Mutex

@@ -7,9 +7,3 @@ func (e *Enforcer) ServeReplaced() {
 	e.replaced = nil
 	e.publish(new(*e.o.Access.Load()), false, e.caller)
 }
-
-// RefusesReplaced reports whether any certificate in [Options].Replaced is still refused.
-func (e *Enforcer) RefusesReplaced() bool {
-	a := e.o.Access.Load()
-	return a != nil && len(a.Replaced) > 0
-}

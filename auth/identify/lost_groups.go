@@ -54,7 +54,11 @@ func (d *Directory) clientsOfLostGroups(uid uint32, m member) []string {
 	if len(m.lost) == 0 || d.excludedFromGroups(uid) {
 		return nil
 	}
-	return d.clientsNamed(slices.Concat(d.system.groups.lastNamesOf(m.lost), d.system.groupNamesakes.lastNamesOf(m.lost)))
+	return d.clientsNamed(d.lostGroupsOf(m))
+}
+
+func (d *Directory) lostGroupsOf(m member) []string {
+	return slices.Concat(d.system.groups.lastNamesOf(m.lost), d.system.groupNamesakes.lastNamesOf(m.lost))
 }
 
 // checkLostGroups returns a refusal if a lost group would give a user another client than the one that the remaining

@@ -104,7 +104,7 @@ func (b *builder) checkCAFile(path string) error {
 
 func (b *builder) oidc(at owner, client string, m *OIDCMatch) {
 	before := len(b.problems)
-	r := &rule{client: client, settings: m.Settings(b.issuers), conditions: m.conditions(), lists: m.List}
+	r := &rule{client: client, index: at.match, settings: m.Settings(b.issuers), conditions: m.conditions(), lists: m.List}
 	issuer := r.settings.URL
 	caFile := r.settings.CAFile
 	b.issuerOf(at, m, &r.settings)

@@ -40,6 +40,7 @@ func (c condition) String() string {
 // rule is one OIDC match of a client.
 type rule struct {
 	client     string
+	index      int // in the client's matches
 	settings   IssuerConfig
 	conditions []condition // all must hold
 	lists      bool        // whether their claims may be lists

@@ -2,6 +2,7 @@ package accesscontrol
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -9,6 +10,11 @@ import (
 
 // RevokesUnixGroup reports whether a revocation refuses the members of a Unix group under every client.
 func (a *Access) RevokesUnixGroup(now time.Time) bool {
+	for name, matches := range a.Revoked.Moved {
+		if a.Revoked.has(name, now) && slices.ContainsFunc(matches, func(m identify.ClientMatch) bool { return m.UnixGroup != "" }) {
+			return true
+		}
+	}
 	return len(a.Revoked.Until) > 0 && a.Directory.HasUnixGroupClient(func(client string) bool { return a.Revoked.hasNowOrEarlier(client, now) })
 }
 

@@ -22,6 +22,9 @@ type Revocations struct {
 	People *identify.RevokedPeople
 	// Renamed has, by a client's name, the revoked names that the client had earlier.
 	Renamed map[string][]string
+	// Moved has, by a revoked name, the matches of its client that are now in a client with other matches too. It
+	// refuses only those who meet them.
+	Moved map[string][]identify.ClientMatch
 }
 
 // has reports whether a name is revoked at a time.
@@ -58,6 +61,11 @@ func (a *Access) Revocations(i *identify.Identity, now time.Time) []string {
 	}
 	names := a.Revoked.withEarlierNames(append(i.Names(a.Directory), i.Client))
 	names = slices.Concat(names, slices.DeleteFunc(i.CredentialNames(), a.Revoked.People.SparesNumber), a.Revoked.People.Of(i))
+	for name, matches := range a.Revoked.Moved {
+		if slices.ContainsFunc(matches, func(m identify.ClientMatch) bool { return i.Meets(a.Directory, &m) }) {
+			names = append(names, name)
+		}
+	}
 	return a.Revoked.among(names, now)
 }
 

@@ -185,8 +185,9 @@ func (e *Enforcer) publish(a *accesscontrol.Access, adopted bool, by operator.Id
 	state := e.o.Store.Snapshot()
 	records := state.Records()
 	a.Revoked = accesscontrol.Revocations{
-		Until: until, Records: records, People: a.Directory.Revoked(records), Renamed: e.renamed(state.Revoked),
+		Until: until, Records: records, People: a.Directory.Revoked(records),
 	}
+	a.Revoked.Renamed, a.Revoked.Moved = e.successors(state.Revoked)
 	a.Replaced = e.replaced
 	e.o.Access.Store(a)
 	e.o.Recorder.Published(a, state, adopted, by)

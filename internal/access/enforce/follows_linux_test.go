@@ -227,3 +227,42 @@ func TestARevokedGroupThatARestartRenames(t *testing.T) {
 	h.restart(group("suppliers", "acme"))
 	h.want("after the lift of the name that a reload has revoked", member, true)
 }
+
+func TestOnlyARevokedGroupIsRefusedInAClientThatHasOthersToo(t *testing.T) {
+	fakeAccounts(t)
+	issuer, _, of := withIssuers(t)
+	idToken := func(user, group string) credential { return login(issuer, user, group) }
+	for name, kind := range map[string]struct {
+		match      func(name string) identify.Match
+		credential func(user, group string) credential
+	}{
+		"organization": {byOrganization, certificate},
+		"commonName":   {byCommonName, certificate},
+		"unixGroup":    {byGroup, process},
+		"unixUser":     {byUser, process},
+		"uid":          {byUID, process},
+		"groups":       {func(group string) identify.Match { return byClaim("corp", "groups", group) }, idToken},
+	} {
+		t.Run(name, func(t *testing.T) {
+			revoked, other := kind.match("kr-ann"), kind.match("kr-ben")
+			member, bystander := []credential{kind.credential("kr-ann", "kr-ann")}, []credential{kind.credential("kr-ben", "kr-ben")}
+			next := of(people("staff", "", other, revoked))
+
+			h := startHost(t, of(people("vendors", "", revoked)))
+			h.revoke("vendors", time.Time{})
+			for range 2 {
+				h.restart(next)
+				h.want("after a rename that adds a match", member, false)
+				h.want("by the added match", bystander, true)
+			}
+			h.lift("vendors")
+			h.want("after the lift", member, true)
+
+			h = startHost(t, of(people("vendors", "", revoked), people("staff", "", other)))
+			h.revoke("vendors", time.Time{})
+			h.reload(next)
+			h.want("after a move into another client", member, false)
+			h.want("in that client", bystander, true)
+		})
+	}
+}

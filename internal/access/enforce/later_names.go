@@ -13,12 +13,13 @@ import (
 )
 
 // A start has no previous configuration to compare with. So the record of a revoked client has hashes of its matches,
-// and a client that has no other matches is refused under the revoked name.
+// and a client that has no other matches is refused under the revoked name. A client that has others too may be the
+// renamed one, or one that many others have used all along, so only those who meet a recorded match are refused.
 
 // matchIndex has the hashes of the matches of one configuration.
 type matchIndex struct {
 	byClient map[string][]string
-	owners   map[string]string // the client's name, by hash
+	byHash   map[string]identify.ClientMatch
 }
 
 // hasPeople counts as a further match of a client with people. So a revoked client that was one user is not found in
@@ -26,13 +27,13 @@ type matchIndex struct {
 const hasPeople = "people"
 
 func indexMatches(cfg *config.Configuration) *matchIndex {
-	index := &matchIndex{make(map[string][]string, len(cfg.Clients)), make(map[string]string, len(cfg.Clients))}
+	index := &matchIndex{make(map[string][]string, len(cfg.Clients)), make(map[string]identify.ClientMatch, len(cfg.Clients))}
 	for i := range cfg.Clients {
 		c := &cfg.Clients[i]
-		for _, m := range c.Match {
+		for n, m := range c.Match {
 			hash := keyOf(m, cfg.Issuers).hash()
 			index.byClient[c.Name] = append(index.byClient[c.Name], hash)
-			index.owners[hash] = c.Name
+			index.byHash[hash] = identify.ClientMatch{Match: m, Client: c.Name, Index: n}
 		}
 		if c.People != nil {
 			index.byClient[c.Name] = append(index.byClient[c.Name], hasPeople)
@@ -61,26 +62,33 @@ func (index *matchIndex) record(d *identify.Directory, client string, record rev
 	return revocable.WithMatches(record, index.byClient[client])
 }
 
-// laterNames returns the configured clients that a revoked client has been renamed to. A client that also has other
-// matches is somebody else, unless it was recognised before it got them.
-func (index *matchIndex) laterNames(r decision.Revocation) (names []string) {
+// successors returns the configured clients that a revoked client has been renamed to, and its matches that have moved
+// to other clients. A client that also has other matches is no later name, unless it was recognised before it got them.
+func (index *matchIndex) successors(r decision.Revocation) (names []string, moved []identify.ClientMatch) {
 	recorded := revocable.Matches(r.Covers)
 	if len(recorded) == 0 || revocable.IsSettled(r.Covers) {
-		return nil
+		return nil, nil
 	}
 	recognised := r.Covers.Clients("", index.has)
 	isNew := func(hash string) bool { return !slices.Contains(recorded, hash) }
 	for _, hash := range recorded {
-		owner := index.owners[hash]
-		if owner == "" || slices.Contains(names, owner) {
+		m, found := index.byHash[hash]
+		if !found || slices.Contains(names, m.Client) {
 			continue
 		}
-		hasOnlyThese := !index.has(r.Client) && !slices.ContainsFunc(index.byClient[owner], isNew)
-		if hasOnlyThese || slices.Contains(recognised, owner) {
-			names = append(names, owner)
+		hashes := index.byClient[m.Client]
+		switch {
+		case slices.Contains(recognised, m.Client):
+			names = append(names, m.Client)
+		case index.has(r.Client), isNew(hasPeople) && slices.Contains(hashes, hasPeople):
+			// The revoked client still exists, or a group has replaced it.
+		case slices.ContainsFunc(hashes, isNew):
+			moved = append(moved, m)
+		default:
+			names = append(names, m.Client)
 		}
 	}
-	return names
+	return names, moved
 }
 
 // follow returns a client's record with its present names and matches. It settles the record once the client is
@@ -94,11 +102,15 @@ func (index *matchIndex) follow(d *identify.Directory, r decision.Revocation, en
 	if len(revocable.Matches(record)) == 0 {
 		return record
 	}
-	names := index.laterNames(r)
-	if len(names) == 0 && r.Local.Merge(revocable.Configured) != r.Local { // this host may not have been updated yet
+	names, moved := index.successors(r)
+	owners := slices.Clone(names)
+	for _, m := range moved {
+		owners = append(owners, m.Client)
+	}
+	if len(owners) == 0 && r.Local.Merge(revocable.Configured) != r.Local { // this host may not have been updated yet
 		return record
 	}
-	if !slices.ContainsFunc(names, func(name string) bool {
+	if !slices.ContainsFunc(owners, func(name string) bool {
 		until, revoked := ends[name]
 		return !revoked || decision.Shortens(until, r.Until)
 	}) {
@@ -110,15 +122,22 @@ func (index *matchIndex) follow(d *identify.Directory, r decision.Revocation, en
 	return record
 }
 
-// renamed returns the value of [accesscontrol.Revocations.Renamed]. The caller holds the lock on decisions.
-func (e *Enforcer) renamed(revoked []decision.Revocation) map[string][]string {
-	earlier := make(map[string][]string)
+// successors returns the values of [accesscontrol.Revocations.Renamed] and [accesscontrol.Revocations.Moved]. The caller
+// holds the lock on decisions.
+func (e *Enforcer) successors(revoked []decision.Revocation) (renamed map[string][]string, moved map[string][]identify.ClientMatch) {
+	renamed = make(map[string][]string)
+	moved = make(map[string][]identify.ClientMatch)
 	for _, r := range revoked {
-		if revocable.Name(r.Client).Kind() == revocable.Client {
-			for _, name := range e.matches().laterNames(r) {
-				earlier[name] = append(earlier[name], r.Client)
-			}
+		if revocable.Name(r.Client).Kind() != revocable.Client {
+			continue
+		}
+		names, matches := e.matches().successors(r)
+		for _, name := range names {
+			renamed[name] = append(renamed[name], r.Client)
+		}
+		if len(matches) > 0 {
+			moved[r.Client] = matches
 		}
 	}
-	return earlier
+	return renamed, moved
 }

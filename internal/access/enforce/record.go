@@ -49,7 +49,8 @@ func (e *Enforcer) local(d *identify.Directory, r decision.Revocation) revocable
 			r.Local = r.Local.With(uid)
 		}
 	}
-	if len(revocable.Matches(r.Covers)) > 0 && (e.matches().has(r.Client) || len(e.matches().laterNames(r)) > 0) {
+	names, moved := e.matches().successors(r)
+	if len(revocable.Matches(r.Covers)) > 0 && (e.matches().has(r.Client) || len(names)+len(moved) > 0) {
 		return r.Local.Merge(revocable.Configured)
 	}
 	return r.Local

@@ -57,6 +57,7 @@ func (p namePattern) nameIn(user string) string {
 // userNames has what the grants of one [nameSpace] impersonate.
 type userNames struct {
 	fixed    map[string][]*Client     // by user name, the clients that the name is reserved for
+	programs map[string][]*Client     // by user name, the clients that have only static tokens
 	patterns map[string][]namePattern // the distinct ones, by their first part
 	lengths  []int                    // of the keys of patterns
 }
@@ -95,9 +96,18 @@ func (n *userNames) isTaken(user, name string) bool {
 	return taken
 }
 
-// isReserved reports whether the user name is the fixed one of clients of which none is the person's own.
-func (n *userNames) isReserved(user string, isOwn func(*Client) bool) bool {
-	return len(n.fixed[user]) > 0 && !slices.ContainsFunc(n.fixed[user], isOwn)
+// isReserved reports whether the user name is the fixed one of clients of which none is the person's own. withPrograms
+// counts the clients that have only static tokens too.
+func (n *userNames) isReserved(user string, withPrograms bool, isOwn func(*Client) bool) bool {
+	holders := n.fixed[user]
+	if withPrograms {
+		holders = slices.Concat(holders, n.programs[user])
+	}
+	return len(holders) > 0 && !slices.ContainsFunc(holders, isOwn)
+}
+
+func (c *Client) hasOnlyTokens() bool {
+	return !slices.ContainsFunc(c.Match, func(m identify.Match) bool { return m.TokenSHA256 == "" })
 }
 
 // isFor reports whether a client without people has a match for the ID tokens of one person. It may have further
@@ -121,17 +131,25 @@ func (c *Configuration) userNames() map[nameSpace]*userNames {
 			return
 		}
 		if all[at] == nil {
-			all[at] = &userNames{fixed: make(map[string][]*Client), patterns: make(map[string][]namePattern)}
+			all[at] = &userNames{
+				fixed: make(map[string][]*Client), programs: make(map[string][]*Client), patterns: make(map[string][]namePattern),
+			}
 		}
 		all[at].addPattern(patternOf(client, g))
 	})
 	c.eachImpersonation(func(client *Client, g *Grant, at nameSpace) {
+		names, user := all[at], g.Impersonate.User
+		if names == nil || strings.Contains(user, header.PersonMark) {
+			return
+		}
 		// A user that many people share is none of them. A client of one person or program takes precedence for the
 		// credentials that it matches, so a person with another credential of the same method is somebody else. With
 		// another method, it may be the same person, as it is for kuberelay revoke.
-		isSomebodyElse := client.People != nil || client.hasMethod(at.method)
-		if all[at] != nil && isSomebodyElse && !strings.Contains(g.Impersonate.User, header.PersonMark) {
-			all[at].fixed[g.Impersonate.User] = append(all[at].fixed[g.Impersonate.User], client)
+		switch {
+		case client.People != nil || client.hasMethod(at.method):
+			names.fixed[user] = append(names.fixed[user], client)
+		case client.hasOnlyTokens():
+			names.programs[user] = append(names.programs[user], client)
 		}
 	})
 	return all
@@ -182,7 +200,10 @@ func (c *Configuration) UserNameCheck() func(who *identify.Identity, cluster, us
 			isOwn := func(other *Client) bool {
 				return method == identify.OIDC && other.isFor(team.nameSource(c.Issuers), name, c.Issuers)
 			}
-			if names.isReserved(user, isOwn) {
+			// The issuer, or the person, has chosen such a name without regard to the cluster's users. In contrast, a token
+			// whose user is an address, an account's name or a name with the people's prefix is that person's own.
+			isForeignName := method == identify.OIDC && user == name && team.nameSource(c.Issuers).claim != "email"
+			if names.isReserved(user, isForeignName, isOwn) {
 				return &message.AdviceError{
 					Problem: fmt.Sprintf("the user name %q is reserved for another client", shorten(user)),
 					Advice:  "ask an administrator to give that client another user, or to name you in its match",

@@ -2,10 +2,13 @@ package config
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )
 
 // impersonating returns a client with a grant for the cluster prod.
@@ -96,6 +99,51 @@ func TestAClientIsAPersonsOwnOnlyIfItsMatchNamesThem(t *testing.T) {
 		client := impersonating("c", identify.Match{OIDC: &c.match}, c.people, "ann")
 		if got := client.isFor(nameSource{issuer: issuer, claim: "email"}, "ann", nil); got != c.want {
 			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestAnIssuersNameIsNotAProgramsUser(t *testing.T) {
+	issuer := fakeissuer.Start(t)
+	caFile := filepath.Join(t.TempDir(), "ca")
+	if err := os.WriteFile(caFile, issuer.Authority(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	byClaim := func(claim, value string) identify.Match {
+		return identify.Match{OIDC: &identify.OIDCMatch{Issuer: issuer.URL, CAFile: caFile, Audience: "kuberelay", Claim: claim, Value: value}}
+	}
+	token := identify.Match{TokenSHA256: "0"}
+	certificate := identify.Match{Certificate: &identify.CertificateMatch{CommonName: "deploy"}}
+	d, err := identify.NewDirectory([]identify.Client{{Name: "c", Match: []identify.Match{byClaim("sub", "anybody")}}}, identify.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	request := &http.Request{Header: http.Header{"Authorization": {"Bearer " + issuer.IDToken(map[string]any{"sub": "anybody"})}}}
+	who, err := d.Identify(t.Context(), request, new(identify.Peer), identify.NewAccepted(identify.Methods()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		people  identify.People
+		person  string
+		others  []identify.Match // each is a client's, with the person's user
+		refused bool
+	}{
+		"a subject":                  {identify.People{}, "deploy", []identify.Match{token}, true},
+		"a login name":               {identify.People{Claim: "preferred_username"}, "deploy", []identify.Match{token}, true},
+		"an address is hers":         {identify.People{Claim: "email"}, "ann@example.org", []identify.Match{token}, false},
+		"so is a name with a prefix": {identify.People{Prefix: "corp:"}, "corp:ann", []identify.Match{token}, false},
+		"and one that a match gives": {identify.People{}, "ann", []identify.Match{token, byClaim("sub", "ann")}, false},
+		"a certificate may be hers":  {identify.People{}, "deploy", []identify.Match{certificate}, false},
+	} {
+		cfg := &Configuration{Clients: []Client{impersonating("staff", byClaim("groups", "staff"), &c.people, "{person}")}}
+		for _, m := range c.others {
+			cfg.Clients = append(cfg.Clients, impersonating("other", m, nil, c.person))
+		}
+		who.Client = "staff"
+		who.Person = c.person
+		if err := cfg.UserNameCheck()(&who, "prod", c.person); (err != nil) != c.refused {
+			t.Errorf("%s: %v, want refused: %t", name, err, c.refused)
 		}
 	}
 }

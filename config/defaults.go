@@ -99,9 +99,9 @@ func (l *Listener) SetDefaults() {
 
 // complete sets the defaults that depend on other fields, and fields that are
 // not in the file.
-func (c *Configuration) complete() {
+func (c *Configuration) complete(file string) {
 	c.Host.complete(&c.Gossip)
-	c.keepContexts()
+	c.keepContexts(file)
 	for i := range c.Clusters {
 		if ref := c.Clusters[i].Kubeconfig; ref.Path != "" {
 			c.Clusters[i].Connection = KubeconfigConnection(ref)

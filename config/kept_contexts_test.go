@@ -26,7 +26,7 @@ clusters: [{name: prod, cluster: {server: "https://prod.invalid"}}, {name: stagi
 		c := &Configuration{Clusters: []Cluster{{Name: "team"}}}
 		c.Clusters[0].Kubeconfig.Path = filepath.Join(dir, "k")
 		c.Admin.ControlSocket = filepath.Join(dir, "admin.sock")
-		c.complete()
+		c.complete("")
 		connection, err := c.Clusters[0].Connection.Load()
 		if err != nil {
 			t.Fatal(err)

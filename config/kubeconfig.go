@@ -1,8 +1,10 @@
 package config
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/kube/keptcontext"
+	"github.com/kuberelay/kuberelay/internal/os/userdir"
 )
 
 // KubeconfigConnection returns the connection of a context of one kubeconfig
@@ -22,15 +25,21 @@ func KubeconfigConnection(ref auth.KubeconfigRef) Connection {
 	}
 }
 
-// keepContexts makes each reader of a kubeconfig without a context use the one that the daemon has kept.
-func (c *Configuration) keepContexts() {
+// keepContexts makes each reader of a kubeconfig without a context use the one that the daemon has kept. file is the
+// path of the configuration.
+func (c *Configuration) keepContexts(file string) {
 	// A command does not know systemd's directory, but it knows the socket.
 	withoutStateFile := []string{decision.SystemdStateFile(), c.Admin.ControlSocket}
-	if c.StateFile == "" {
-		c.KeptContexts = keptcontext.NewSet(withoutStateFile...)
-	} else {
+	cached := placeInCache(file)
+	switch {
+	case c.StateFile != "":
 		c.KeptContexts = keptcontext.NewSet(c.StateFile)
-		c.KeptContexts.MovedFrom(withoutStateFile...)
+		c.KeptContexts.MovedFrom(append(withoutStateFile, cached)...)
+	case slices.ContainsFunc(withoutStateFile, filepath.IsAbs):
+		c.KeptContexts = keptcontext.NewSet(withoutStateFile...)
+		c.KeptContexts.MovedFrom(cached)
+	default:
+		c.KeptContexts = keptcontext.NewCachedSet(cached)
 	}
 	keep := func(entry string, ref *auth.KubeconfigRef) {
 		if ref != nil && ref.Path != "" && ref.Context == "" {
@@ -43,6 +52,17 @@ func (c *Configuration) keepContexts() {
 	for i := range c.Credentials {
 		keep("credential "+c.Credentials[i].Name, c.Credentials[i].Kubeconfig)
 	}
+}
+
+// placeInCache returns a path in the user's cache directory that belongs to one configuration file; "" if there is none.
+func placeInCache(file string) string {
+	dir := userdir.ServiceCache()
+	path, err := filepath.Abs(file)
+	if dir == "" || file == "" || err != nil {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(path))
+	return filepath.Join(dir, fmt.Sprintf("serve-%x", sum[:8]))
 }
 
 // Equal reports whether both clusters are configured the same. Connections are

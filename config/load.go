@@ -155,7 +155,7 @@ func parse(
 		if other := file.checkVersion(document); other != nil {
 			found = strictyaml.Problems{other}
 		} else {
-			found = append(found, file.check(document, found, withFiles, more)...)
+			found = append(found, file.check(document, path, found, withFiles, more)...)
 			file.markUnsafe(document, path)
 		}
 	}
@@ -174,7 +174,7 @@ func parse(
 // check completes the configuration and returns the problems with its values,
 // except those that follow from problems found before.
 func (f *File) check(
-	document *strictyaml.Document, before strictyaml.Problems, withFiles bool, more []func(*Configuration, *problems),
+	document *strictyaml.Document, path string, before strictyaml.Problems, withFiles bool, more []func(*Configuration, *problems),
 ) strictyaml.Problems {
 	var p problems
 	if f.Kind != Kind {
@@ -182,7 +182,7 @@ func (f *File) check(
 	}
 	f.applyDefaultLimits(document, &p)
 	c := &f.Configuration
-	c.complete()
+	c.complete(path)
 	c.validate(withFiles, &p)
 	c.checkPaths(&p)
 	if withFiles {

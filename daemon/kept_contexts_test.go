@@ -227,3 +227,17 @@ func TestADamagedFileOfContextsSendsNoRequestElsewhere(t *testing.T) {
 		}
 	})
 }
+
+func TestWithoutAStateFileTheContextIsKeptInTheCache(t *testing.T) {
+	withAdminsKubeconfig(t, func(h *adminsKubeconfig) {
+		h.configure("stateFile:", "# stateFile:")
+		h.restart()
+		h.useContext("staging")
+		h.restart()
+		h.wantServed("prod")
+
+		h.configure()
+		h.restart()
+		h.wantServed("prod")
+	})
+}

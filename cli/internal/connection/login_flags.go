@@ -16,9 +16,9 @@ import (
 	clientauthentication "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/internal/os/userdir"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 	"github.com/kuberelay/kuberelay/internal/workstation/login"
-	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 // Automatic is the value of a flag that leaves the choice to kuberelay.
@@ -77,7 +77,7 @@ func (o *LoginFlags) Args() []string {
 
 // Saved is like settings, and also says where the login is saved.
 func (o *LoginFlags) Saved() (*login.Login, error) {
-	cache, err := userfile.CacheDirectory()
+	cache, err := userdir.Cache()
 	if err != nil {
 		return nil, fmt.Errorf("no directory for logins: %w", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/doctor"
-	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
+	"github.com/kuberelay/kuberelay/internal/os/userdir"
 )
 
 // AboutFailover says whether a connection gets failover, if that can be found out.
@@ -53,7 +53,7 @@ func AddUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 
 // CacheDirectory returns kuberelay's subdirectory of the user's cache directory, or "" if the user has none.
 func CacheDirectory() string {
-	dir, err := userfile.CacheDirectory()
+	dir, err := userdir.Cache()
 	if err != nil {
 		return ""
 	}

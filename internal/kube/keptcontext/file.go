@@ -32,6 +32,7 @@ type document struct {
 type savedContexts struct {
 	files  []string
 	former []string // see [Set.MovedFrom]
+	cached bool     // see [NewCachedSet]
 
 	mu      sync.Mutex
 	done    bool               // guarded by mu
@@ -42,10 +43,21 @@ func (s *savedContexts) read() (_ map[string]*record, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.done {
-		s.records, err = readFirst(slices.Concat(s.files, s.former))
+		files := slices.Concat(s.files, s.former)
+		if s.cached {
+			files = slices.DeleteFunc(files, isAbsent)
+		}
+		s.records, err = readFirst(files)
 		s.done = err == nil
 	}
 	return s.records, err
+}
+
+// isAbsent is for the places that the configuration does not name. There, a directory that this user may not enter is
+// no doubt.
+func isAbsent(path string) bool {
+	_, err := os.Lstat(path)
+	return err != nil
 }
 
 // recordOfEntry returns the record that lists an entry, and its kubeconfig's path; nil if there is none.

@@ -388,3 +388,17 @@ func TestFormatVersion1IsReadAndWritten(t *testing.T) {
 		t.Errorf("(-stored +written):\n%s", diff)
 	}
 }
+
+func TestAnUnusableCacheMattersOnlyIfAKubeconfigHasOtherContexts(t *testing.T) {
+	for _, contexts := range [][]string{{prod}, {prod, staging}} {
+		h := newHost(t, contexts...)
+		for place, usable := range map[string]bool{filepath.Join(h.state, "cache", "serve"): true, filepath.Join(h.kubeconfig, "serve"): false} {
+			s := NewCachedSet(place)
+			_, err := s.Add("cluster prod", h.kubeconfig).Read(h.kubeconfig)
+			h.must(err)
+			if _, err := new(Saver).Save(s); (err == nil) != (usable || len(contexts) == 1) || isAbsent(s.File()) == usable {
+				t.Errorf("%q in %s: %v; absent: %t", contexts, place, err, isAbsent(s.File()))
+			}
+		}
+	}
+}

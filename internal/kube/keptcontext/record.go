@@ -30,6 +30,9 @@ func recordOf(k *api.Config, name string, entries []string) *record {
 	}
 }
 
+// hasOthers reports whether the kubeconfig has had another cluster or user. r may be nil.
+func (r *record) hasOthers() bool { return r != nil && len(r.OtherClusters)+len(r.OtherUsers) > 0 }
+
 func namesExcept[T any](all map[string]T, own string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return name == own })
 }

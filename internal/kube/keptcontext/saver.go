@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -50,8 +51,17 @@ func (w *Saver) Save(s *Set) (restored bool, err error) {
 	content := s.encode(records)
 	unchanged := w.set == s && bytes.Equal(w.content, content)
 	for _, path := range s.saved.files {
+		if s.saved.cached && content != nil {
+			_ = os.MkdirAll(filepath.Dir(path), 0o700) // replace reports a directory that is missing
+		}
 		written, err := replace(path, content)
-		if err != nil {
+		switch {
+		case err == nil:
+		case s.saved.cached && !slices.ContainsFunc(records, (*record).hasOthers):
+			// A restart has no other context to take.
+		case s.saved.cached:
+			return restored, fmt.Errorf("%w; after a restart, the kubeconfigs' current contexts may be used: set stateFile, or %s", err, Remedy)
+		default:
 			return restored, fmt.Errorf("%w; after a restart, the kubeconfigs' current contexts may be used", err)
 		}
 		restored = restored || written && unchanged

@@ -3,7 +3,6 @@ package keptcontext
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 )
@@ -28,12 +27,19 @@ func NewSet(beside ...string) *Set {
 	return s
 }
 
+// NewCachedSet is [NewSet] for a place in a cache directory, which nobody has configured. A [Saver] creates that
+// directory. If it cannot be used, that is a problem only for a kubeconfig with several clusters or users.
+func NewCachedSet(beside string) *Set {
+	s := NewSet(beside)
+	s.saved.cached = true
+	return s
+}
+
 // MovedFrom names the files beside which an earlier configuration may have saved the contexts. These are read if the
 // others have none, and a [Saver] deletes them.
 func (s *Set) MovedFrom(beside ...string) {
 	s.saved.former = slices.DeleteFunc(NewSet(beside...).saved.files, func(path string) bool {
-		_, err := os.Lstat(path) // a directory that this user may not enter is no doubt
-		return err != nil || slices.Contains(s.saved.files, path)
+		return isAbsent(path) || slices.Contains(s.saved.files, path)
 	})
 }
 

@@ -20,8 +20,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/os/bounded"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/os/userdir"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
-	"github.com/kuberelay/kuberelay/internal/workstation/userfile"
 )
 
 // A tool that creates a cluster saves its credential where KUBECONFIG points, and that may be the only copy.
@@ -167,7 +167,7 @@ func (d *Directory) keep(saved []byte) (Kept, error) {
 
 // keepAtHome names the file after its content, so that a job that saves the same each time leaves only one.
 func keepAtHome(saved []byte) (path string, err error) {
-	dir, err := userfile.KubeDirectory()
+	dir, err := userdir.Kube()
 	if err != nil {
 		return "", err
 	}

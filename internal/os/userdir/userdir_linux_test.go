@@ -1,7 +1,8 @@
-package userfile
+package userdir
 
 import (
 	"os"
+	"os/user"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -36,7 +37,7 @@ func TestRootStaysOutOfTheCacheOfWhoeverRanSudo(t *testing.T) {
 func TestWithoutAHomeThereIsNoCache(t *testing.T) {
 	t.Setenv("HOME", "")
 	t.Setenv("XDG_CACHE_HOME", "")
-	if dir, err := CacheDirectory(); dir != "" || err == nil {
+	if dir, err := Cache(); dir != "" || err == nil {
 		t.Errorf("%q, %v", dir, err)
 	}
 }
@@ -44,11 +45,28 @@ func TestWithoutAHomeThereIsNoCache(t *testing.T) {
 func TestTheKubeDirectoryIsInOnesOwnHome(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
-	if dir, err := KubeDirectory(); dir != filepath.Join(home, ".kube") || err != nil {
+	if dir, err := Kube(); dir != filepath.Join(home, ".kube") || err != nil {
 		t.Error(dir, err)
 	}
 	t.Setenv("HOME", "")
-	if dir, err := KubeDirectory(); err == nil {
+	if dir, err := Kube(); err == nil {
 		t.Errorf("%s, without a home", dir)
+	}
+}
+
+func TestAServiceWithoutHOMEUsesTheHomeOfItsAccount(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("XDG_CACHE_HOME", "")
+	t.Setenv("HOME", home)
+	if dir := ServiceCache(); dir != filepath.Join(home, ".cache", "kuberelay") {
+		t.Errorf("with HOME: %q", dir)
+	}
+	t.Setenv("HOME", "")
+	var want string
+	if account, err := user.LookupId(strconv.Itoa(os.Geteuid())); err == nil {
+		want = filepath.Join(account.HomeDir, ".cache", "kuberelay")
+	}
+	if dir := ServiceCache(); dir != want {
+		t.Errorf("without HOME: %q, want %q", dir, want)
 	}
 }

@@ -1,4 +1,5 @@
-package userfile
+// Package userdir finds the directories in a user's home that kuberelay writes to.
+package userdir
 
 import (
 	"fmt"
@@ -10,11 +11,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// CacheDirectory returns kuberelay's subdirectory of the user's cache directory. It need not exist.
+// Cache returns kuberelay's subdirectory of the user's cache directory. It need not exist.
 //
 // sudo can keep the caller's $HOME. Root then uses its own home, because its private files and directories
 // would lock the caller out of their cache.
-func CacheDirectory() (string, error) { return cacheDirectory(os.Geteuid()) }
+func Cache() (string, error) { return cacheDirectory(os.Geteuid()) }
 
 func cacheDirectory(uid int) (string, error) {
 	base, err := os.UserCacheDir()
@@ -24,8 +25,21 @@ func cacheDirectory(uid int) (string, error) {
 	return ownDirectory(uid, filepath.Join(base, "kuberelay"), filepath.Join(".cache", "kuberelay"))
 }
 
-// KubeDirectory returns ~/.kube, which need not exist. Under sudo, it is root's own: see [CacheDirectory].
-func KubeDirectory() (string, error) {
+// ServiceCache is [Cache] for a process that may lack $HOME, as a system service of root does. It returns "" if the
+// user has no home.
+func ServiceCache() string {
+	if dir, err := Cache(); err == nil {
+		return dir
+	}
+	account, err := user.LookupId(strconv.Itoa(os.Geteuid()))
+	if err != nil || !filepath.IsAbs(account.HomeDir) {
+		return ""
+	}
+	return filepath.Join(account.HomeDir, ".cache", "kuberelay")
+}
+
+// Kube returns ~/.kube, which need not exist. Under sudo, it is root's own: see [Cache].
+func Kube() (string, error) {
 	home, err := os.UserHomeDir()
 	if err != nil {
 		return "", err

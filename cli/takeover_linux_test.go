@@ -159,6 +159,32 @@ func TestAReissueInDoubtOfTheStartChangesNothing(t *testing.T) {
 	m.expect(0, "starts in the context staging", "users reissue ci"+m.writing("second"))
 }
 
+func TestACertificateWhoseStartIsInDoubtReachesNoOtherCluster(t *testing.T) {
+	m := newTeam(t)
+	m.addStaging()
+	m.expect(0, "Added", "users add carol --auth=certificate --cluster=staging"+m.writing("first"))
+	m.expect(0, "Added", "users add carol --cluster=prod")
+	write(t, m.path("start-clusters.json"), `{}`)
+	m.expect(1, "nothing was changed.*not on record whether .* in staging or in prod", "kubeconfig --client=carol")
+	m.expect(1, "(?s)Revoked.*starts in no cluster", "users reissue carol"+m.writing("second"))
+	k := clientcmd.GetConfigFromFileOrDie(m.file("second"))
+	for context, works := range map[string]bool{"": false, "staging": true} {
+		_, err := clientcmd.NewNonInteractiveClientConfig(*k, context, new(clientcmd.ConfigOverrides), nil).ClientConfig()
+		if (err == nil) != works || clientcmd.IsEmptyConfig(err) {
+			t.Errorf("with the context %q: %v", context, err)
+		}
+	}
+	if record := read(t, m.path("start-clusters.json")); record != `{}` {
+		t.Errorf("the record is %s", record)
+	}
+
+	if err := os.RemoveAll(m.path("certificates")); err != nil {
+		t.Fatal(err)
+	}
+	m.expect(0, "(?s)no earlier kubeconfig.*starts in the context prod", "kubeconfig --client=carol")
+	wantNone(t, m.expect(0, "starts in the context prod", "kubeconfig --client=carol"), "warning")
+}
+
 func TestARefusedReissueSaysWhatToWrite(t *testing.T) {
 	m := newTeam(t)
 	m.addStaging()

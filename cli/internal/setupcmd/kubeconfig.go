@@ -107,7 +107,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				return err
 			}
 			if client != "" {
-				if err := w.chooseStart(k, c, file, namedListener); err != nil {
+				if err := w.chooseStart(cmd.Context(), k, c, file, namedListener); err != nil {
 					return err
 				}
 				notes = append(notes, describeStart(k))

@@ -1,6 +1,7 @@
 package setupcmd
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/access/issued"
 	"github.com/kuberelay/kuberelay/internal/install/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -59,7 +61,8 @@ func (w *kubeconfigOptions) startInGrantedCluster(k *api.Config, cfg *config.Con
 }
 
 // chooseStart sets where the kubeconfig of kubeconfig --client starts. listener is the value of --listener.
-func (w *kubeconfigOptions) chooseStart(k *api.Config, cfg *config.Configuration, file, listener string) error {
+func (w *kubeconfigOptions) chooseStart(ctx context.Context, k *api.Config, cfg *config.Configuration, file, listener string) error {
+	const chooseOnce = "To choose for this kubeconfig only, pass --cluster or --listener"
 	if l, err := listenerOf(cfg, listener); err == nil && l.Cluster == w.start(k) {
 		last, _ := setup.StartCluster(filepath.Dir(file), w.client) // it is only for the warning
 		if last != "" && last != l.Cluster && len(w.clusters) == 0 {
@@ -70,13 +73,37 @@ func (w *kubeconfigOptions) chooseStart(k *api.Config, cfg *config.Configuration
 	}
 	recorded, err := w.startAsRecorded(k, cfg, file)
 	if err != nil {
-		return fmt.Errorf("%w\nTo choose for this kubeconfig only, pass --cluster or --listener", err)
+		return fmt.Errorf("%w\n%s", err, chooseOnce)
 	}
-	if other := w.otherLikelyStart(k, cfg); !recorded && other != "" {
-		w.warn("it is not on record in which cluster the last kubeconfig of %s started, and this one starts in %s: if that was %s, %s",
-			w.client, w.start(k), other, w.howToRecord(file, other))
+	other := w.otherLikelyStart(k, cfg)
+	switch {
+	case recorded || other == "":
+	case len(w.clusters) > 0:
+		w.warn("%s, and this one starts in %s", w.describeDoubt(k, other), w.start(k))
+	case hasCertificate(file, w.client):
+		return fmt.Errorf("%w\n%s", w.doubtError(k, cfg, file, other), chooseOnce)
+	default:
+		w.warn("no earlier kubeconfig of %s is on record, so this one and later ones start in %s. To start in %s, set that in "+
+			"start-clusters.json beside the configuration, and run this command again", w.client, w.start(k), other)
+		w.warnings = append(w.warnings, setup.RecordStart(ctx, file, w.client, w.start(k))...) // or the next one would be in doubt
 	}
 	return nil
+}
+
+// hasCertificate reports whether a certificate of the client is on record.
+func hasCertificate(file, client string) bool {
+	all, _ := issued.Read(filepath.Dir(file)) // kuberelay doctor reports a record that cannot be read
+	return slices.ContainsFunc(all, func(c issued.Certificate) bool { return c.Client == client })
+}
+
+// describeDoubt says that the last kubeconfig may have started in another cluster than k does.
+func (w *kubeconfigOptions) describeDoubt(k *api.Config, other string) string {
+	return fmt.Sprintf("it is not on record whether the last kubeconfig of %s started in %s or in %s", w.client, other, w.start(k))
+}
+
+func (w *kubeconfigOptions) doubtError(k *api.Config, cfg *config.Configuration, file, other string) error {
+	return fmt.Errorf("nothing was changed, because %s. See its current-context. Then %s",
+		w.describeDoubt(k, other), w.howToRecord(file, grantedClusters(cfg, w.client)...))
 }
 
 // startAsRecorded makes a kubeconfig start where its client's last one did, so that commands without --context keep

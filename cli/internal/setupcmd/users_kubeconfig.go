@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,6 +39,7 @@ type userKubeconfig struct {
 	recordedIn  string              // the directory that has the certificate's record
 	warnings    []string
 	notes       []string
+	undecided   error // says that the kubeconfig starts in no cluster
 }
 
 func (k *userKubeconfig) addFlags(cmd *cobra.Command, authHelp string) {
@@ -76,7 +76,7 @@ func (k *userKubeconfig) checkLifetime(auth setup.Auth) error {
 }
 
 // write creates the file for a client of the configuration in file, and puts a certificate on record. It returns the
-// cluster in which the kubeconfig starts. Call undo if this or a later step fails.
+// cluster in which the kubeconfig starts, if any. Call undo if this or a later step fails.
 func (k *userKubeconfig) write(
 	ctx context.Context, cfg *config.Configuration, file, client string, auth setup.Auth,
 ) (start string, err error) {
@@ -104,7 +104,11 @@ func (k *userKubeconfig) write(
 		}
 	}
 	k.warnings = w.warnings
-	k.notes = slices.Concat(notes, []string{describeStart(kubeconfig)})
+	k.notes = notes
+	if k.undecided == nil {
+		start = w.start(kubeconfig)
+		k.notes = append(k.notes, describeStart(kubeconfig))
+	}
 	l, _ := listenerOf(cfg, w.listener) // it was just chosen
 	k.describeReach(l)
 	text, err := clientcmd.Write(*kubeconfig)
@@ -112,7 +116,7 @@ func (k *userKubeconfig) write(
 		return "", err
 	}
 	if err := k.create(text); err != nil || w.issued == nil {
-		return w.start(kubeconfig), err
+		return start, err
 	}
 	certificate, err := issued.Keep(filepath.Dir(file), client, w.issued.Certificate)
 	if err != nil {
@@ -120,19 +124,30 @@ func (k *userKubeconfig) write(
 	}
 	k.certificate = &certificate
 	k.recordedIn = filepath.Dir(file)
-	return w.start(kubeconfig), nil
+	return start, nil
 }
 
+// noStart is the current context of a kubeconfig that starts in no cluster. No context has that name, which kubectl
+// quotes in its error. With an empty one, kubectl would take that of another file in KUBECONFIG, or its pod's cluster.
+const noStart = "choose one with kubectl config use-context"
+
 // keepStart makes a kubeconfig start where the one that it replaces did. Without a record, it keeps the default,
-// unless that is doubtful for a token: a program would act on the other cluster with nobody watching.
+// unless that is doubtful. A token then stays, because a program cannot choose. A certificate is replaced, so that a
+// stolen one is revoked, and its user has to choose.
 func (k *userKubeconfig) keepStart(w *kubeconfigOptions, kubeconfig *api.Config, cfg *config.Configuration, file string) error {
 	recorded, err := w.startAsRecorded(kubeconfig, cfg, file)
 	if err != nil || recorded || len(kubeconfig.Contexts) == 1 {
 		return err
 	}
-	if other := w.otherLikelyStart(kubeconfig, cfg); other != "" && w.token != "" {
-		return fmt.Errorf("nothing was changed, because it is not on record whether the last kubeconfig of %s started in %s or in %s. "+
-			"See its current-context. Then %s", w.client, other, w.start(kubeconfig), w.howToRecord(file, grantedClusters(cfg, w.client)...))
+	if other := w.otherLikelyStart(kubeconfig, cfg); other != "" {
+		if w.token != "" {
+			return w.doubtError(kubeconfig, cfg, file, other)
+		}
+		k.undecided = fmt.Errorf("the certificate is replaced, but %s starts in no cluster, because %s. Before you hand it over, "+
+			"run kubectl --kubeconfig=%s config use-context NAME. For later kubeconfigs, %s",
+			k.path, w.describeDoubt(kubeconfig, other), message.ShellWord(k.path), setup.DescribeStartEdit(filepath.Dir(file), w.client, "CLUSTER"))
+		kubeconfig.CurrentContext = noStart
+		return nil
 	}
 	w.warn("it is not on record in which cluster the last kubeconfig of %s started, and this one starts in %s: "+
 		"if that is wrong, run kubectl --kubeconfig=%s config use-context NAME, and correct start-clusters.json beside the configuration",

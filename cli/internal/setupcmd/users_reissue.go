@@ -22,7 +22,8 @@ hosts, and writes a kubeconfig with a new one. Grants stay, and so does a
 token's expires. A certificate is valid for a year, or for --valid-for. The
 kubeconfig starts in the cluster where the last one did. If that cluster is
 gone, or is in doubt for a token, the command changes nothing, and says how to
-choose one.
+choose one. If it is in doubt for a certificate, the command replaces that,
+writes a kubeconfig that starts in no cluster, and exits with 1.
 
 Run this command as root on the host with the CA key, while kuberelay runs
 there. Then run "kuberelay hosts update". A new token works on the other hosts
@@ -98,7 +99,7 @@ func reissueUser(ctx context.Context, s command.Streams, o setup.ReissueOptions,
 		steps = nil
 	}
 	command.WriteOutcome(s, warnings, kubeconfig.describe()+nextSteps(append(steps, kubeconfig.handOver(name))))
-	problem := earlier.incomplete()
+	problem := errors.Join(earlier.incomplete(), kubeconfig.undecided)
 	if !r.Edited {
 		return problem
 	}

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -55,6 +56,20 @@ func DescribeStartEdit(dir, client, cluster string) string {
 	return fmt.Sprintf("write {%s} to %s", entry, startsPath(dir))
 }
 
+// RecordStart records a client's [StartCluster] beside the configuration in file. It returns a warning if it cannot.
+func RecordStart(ctx context.Context, file, client, cluster string) (warnings []string) {
+	dir, err := configdir.Open(ctx, file)
+	if err != nil {
+		return startNotUpdated(client, err)
+	}
+	defer dir.Unlock()
+	return (&configEdit{Dir: dir}).recordStart(client, cluster)
+}
+
+func startNotUpdated(client string, err error) (warnings []string) {
+	return []string{fmt.Sprintf("the starting cluster of %s is not updated: %v", client, err)}
+}
+
 // recordStart records a client's [StartCluster], or forgets it if cluster is "". A record stays while the original of
 // the edited file, or another instance, has a client of that name.
 func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
@@ -75,7 +90,7 @@ func (e *configEdit) recordStart(client, cluster string) (warnings []string) {
 		err = filechange.Save(nil, startsPath(e.Path), false, append(text, '\n'))
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("the starting cluster of %s is not updated: %v", client, err)}
+		return startNotUpdated(client, err)
 	}
 	return nil
 }

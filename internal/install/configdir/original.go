@@ -20,7 +20,7 @@ const statusTimeout = 5 * time.Second
 // Siblings are the other configurations with which a configuration file may share files.
 //
 // Of the files that configure one instance, the original is the one that the running process has loaded, or else
-// [MainConfig]. The others are copies, such as backups and drafts.
+// [MainConfig], beside the clusters' kubeconfigs or beside the file. The others are copies, such as backups and drafts.
 type Siblings struct {
 	File string
 	all  []Sibling
@@ -63,7 +63,10 @@ func originalOf(file string, cfg *config.Configuration, loaded string) (_ Siblin
 	if loaded != "" { // in a container, the process may see the directory at another path
 		candidates = append(candidates, filepath.Join(dir, filepath.Base(loaded)))
 	}
-	for _, path := range append(candidates, filepath.Join(dir, MainConfig)) {
+	for _, home := range append(clusterDirectories(dir, cfg), dir) {
+		candidates = append(candidates, filepath.Join(home, MainConfig))
+	}
+	for _, path := range candidates {
 		if filestate.SameFile(path, file) {
 			return Sibling{Path: file}, true
 		}
@@ -72,6 +75,20 @@ func originalOf(file string, cfg *config.Configuration, loaded string) (_ Siblin
 		}
 	}
 	return Sibling{}, false
+}
+
+// clusterDirectories returns the directories of the clusters' kubeconfigs, unless one of those is in dir. A
+// copy in another directory still names the kubeconfigs beside its original.
+func clusterDirectories(dir string, cfg *config.Configuration) (all []string) {
+	for i := range cfg.Clusters {
+		path := cfg.Clusters[i].Kubeconfig.Path
+		if filestate.SameFile(filepath.Dir(path), dir) {
+			return nil
+		}
+		all = append(all, filepath.Dir(path))
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // runningConfig returns the configuration of the process at a control socket; nil if none responds.

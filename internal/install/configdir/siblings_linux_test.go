@@ -71,3 +71,25 @@ func TestDeletionSparesTheTargetOfALinkAndWhatTheCallerKeeps(t *testing.T) {
 		}
 	}
 }
+
+func TestAFileInAnotherDirectoryIsACopyIfItConfiguresTheSameInstance(t *testing.T) {
+	in := newInstallation(t)
+	if err := os.Mkdir(in.path("drafts"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct{ text, original string }{
+		"drafts/next.yaml":     {configText, in.path(MainConfig)},
+		"drafts/" + MainConfig: {configText, in.path(MainConfig)},
+		"drafts/other.yaml":    {strings.Replace(configText, "admin.sock", "other.sock", 1), ""},
+	} {
+		in.write(name, c.text)
+		_, cfg, err := ReadConfig(in.path(name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := FindSiblings(t.Context(), in.path(name), cfg)
+		if err := s.CheckOverwrite(in.path("prod.token")); s.Original != c.original || (err != nil) != (c.original != "") {
+			t.Errorf("%s: the original is %q; CheckOverwrite: %v", name, s.Original, err)
+		}
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1wire"
-	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 const (
@@ -149,11 +148,13 @@ func (w *responseWriter) send(p []byte) error {
 	if w.err != nil {
 		return w.err
 	}
-	if len(p) > 0 && len(w.out) > 0 && w.c.tls == nil {
+	switch {
+	case len(p) > 0 && len(w.out) > 0:
 		_, w.err = (&net.Buffers{w.out, p}).WriteTo(w.c.nc)
-	} else {
-		w.write(w.out)
-		w.write(p)
+	case len(p) > 0:
+		_, w.err = w.c.nc.Write(p)
+	case len(w.out) > 0:
+		_, w.err = w.c.nc.Write(w.out)
 	}
 	if w.pooled != nil {
 		writeBuffers.Put(w.pooled)
@@ -164,11 +165,4 @@ func (w *responseWriter) send(p []byte) error {
 		w.c.cancel(nil)
 	}
 	return w.err
-}
-
-// write sends p, unless it is empty or a write has failed.
-func (w *responseWriter) write(p []byte) {
-	if len(p) > 0 && w.err == nil {
-		_, w.err = rawio.WriteRecords(w.c.nc, p)
-	}
 }

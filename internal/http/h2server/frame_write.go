@@ -4,8 +4,6 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
-
-	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 // gracefulGoAway is a GOAWAY that refuses no stream, and a PING whose acknowledgement says that
@@ -67,7 +65,7 @@ func (c *conn) send(p []byte) error {
 	if len(p) == 0 || c.out.closed.Load() {
 		return nil
 	}
-	if _, err := rawio.WriteRecords(c.Conn, p); err != nil {
+	if _, err := c.Conn.Write(p); err != nil {
 		return err
 	}
 	c.started.fire()

@@ -15,9 +15,9 @@ func wrap(conn net.Conn, m *tracked) net.Conn {
 	m.conn = conn
 	switch conn := conn.(type) {
 	case *net.TCPConn:
-		return newTCPConn(conn, m)
+		return &tcpConn{conn, rawio.Of(conn), m}
 	case *proxyheader.Conn:
-		return newTCPConn(conn.TCPConn, m)
+		return &tcpConn{conn.TCPConn, rawio.Of(conn.TCPConn), m}
 	case *net.UnixConn:
 		return &unixConn{conn, m}
 	}
@@ -27,9 +27,8 @@ func wrap(conn net.Conn, m *tracked) net.Conn {
 type (
 	tcpConn struct {
 		*net.TCPConn
-		io      io.Reader
-		records *rawio.Records
-		m       *tracked
+		io io.ReadWriter
+		m  *tracked
 	}
 	unixConn struct {
 		*net.UnixConn
@@ -41,21 +40,13 @@ type (
 	}
 )
 
-func newTCPConn(conn *net.TCPConn, m *tracked) *tcpConn {
-	raw := rawio.Of(conn)
-	return &tcpConn{conn, raw, rawio.NewRecords(raw), m}
-}
-
 func (c *tcpConn) Read(b []byte) (int, error) {
 	n, err := c.io.Read(b)
 	c.m.received(n)
 	return n, err
 }
 
-func (c *tcpConn) Write(b []byte) (int, error) { return c.records.Write(b) }
-
-// Records is for [rawio.WriteRecords].
-func (c *tcpConn) Records() *rawio.Records { return c.records }
+func (c *tcpConn) Write(b []byte) (int, error) { return c.io.Write(b) }
 
 func (c *tcpConn) RemoteAddr() net.Addr { return c.m.conn.RemoteAddr() }
 

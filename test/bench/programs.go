@@ -73,7 +73,7 @@ func exists(file string) bool {
 }
 
 func goBuild(ctx context.Context, dir, output, pkg string) error {
-	profile := "auto" // v0.3.0 to v0.8.0 have a default.pgo
+	profile := "auto" // an earlier revision may have a default.pgo
 	if release := filepath.Join(pkg, "release.pgo"); exists(filepath.Join(dir, release)) {
 		profile = release
 	}

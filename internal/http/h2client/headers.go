@@ -5,10 +5,17 @@ import (
 	"encoding/binary"
 	"net/http"
 	"strconv"
+
+	"golang.org/x/net/http2/hpack"
 )
 
-// headerBlock is a request's fields in HPACK. Each is a literal that is never indexed, without Huffman coding.
-// Clients share the connection, and so none can learn from the compression what another has sent. Compression
+// longValue is the length from which a value is sent in Huffman code. nginx limits the length of a value as it is
+// sent, by default to 8 KiB, and ends the whole connection for a longer one. A token with many groups may fit only
+// in that code, which client-go uses too.
+const longValue = 2 << 10
+
+// headerBlock is a request's fields in HPACK. Each is a literal that is never indexed: clients share the
+// connection, and none may learn from the compression what another has sent. Compressing ordinary fields
 // would also take a twentieth of a request's CPU time, and save few bytes beside a token and an audit ID.
 //
 // Source: RFC 7541, sections 5 and 6.2.3.
@@ -52,18 +59,33 @@ func (h *headerBlock) encode(r *Request, first bool) {
 // add appends a field, with its name in lower case.
 func (h *headerBlock) add(name, value string) {
 	const neverIndexed, fieldOverhead = 0x10, 32
-	h.bytes = appendLower(appendLength(append(h.bytes, neverIndexed), len(name)), name)
-	h.bytes = append(appendLength(h.bytes, len(value)), value...)
+	h.bytes = appendLower(appendLength(append(h.bytes, neverIndexed), plain, len(name)), name)
+	h.bytes = appendValue(h.bytes, value)
 	h.size += uint64(len(name) + len(value) + fieldOverhead)
 }
 
-// appendLength appends the length of a string, as an integer with a prefix of 7 bits.
-func appendLength(b []byte, n int) []byte {
+// The first bit of a string's length says how the string is coded.
+const (
+	plain   = 0
+	huffman = 1 << 7
+)
+
+func appendValue(b []byte, value string) []byte {
+	if len(value) >= longValue {
+		if n := int(hpack.HuffmanEncodeLength(value)); n < len(value) {
+			return hpack.AppendHuffmanString(appendLength(b, huffman, n), value)
+		}
+	}
+	return append(appendLength(b, plain, len(value)), value...)
+}
+
+// appendLength appends the coding and the length of a string, which is an integer with a prefix of 7 bits.
+func appendLength(b []byte, coding byte, n int) []byte {
 	const fullPrefix = 1<<7 - 1
 	if n < fullPrefix {
-		return append(b, byte(n))
+		return append(b, coding|byte(n))
 	}
-	return binary.AppendUvarint(append(b, fullPrefix), uint64(n-fullPrefix))
+	return binary.AppendUvarint(append(b, coding|fullPrefix), uint64(n-fullPrefix))
 }
 
 // appendLower appends a field's name, which is ASCII, in lower case.

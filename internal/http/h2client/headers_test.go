@@ -1,7 +1,9 @@
 package h2client
 
 import (
+	"encoding/base64"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,5 +28,19 @@ func TestValuesOfAllLengthsAreDecodedAsSent(t *testing.T) {
 		if block.size != size {
 			t.Errorf("the block counts as %d bytes, and at the server as %d", block.size, size)
 		}
+	}
+}
+
+func TestALongTokenFitsWithinTheLimitOfNginx(t *testing.T) {
+	const limit = 8 << 10 // large_client_header_buffers
+	token := "Bearer " + base64.RawURLEncoding.EncodeToString([]byte(strings.Repeat(`"platform-team",`, 420)))
+	var block headerBlock
+	block.encode(&Request{Target: "/", Host: "a", Header: http.Header{"Authorization": {token}}}, true)
+	if len(token) <= limit || len(block.bytes) > limit {
+		t.Errorf("a token of %d bytes is sent in a block of %d", len(token), len(block.bytes))
+	}
+	fields, err := hpack.NewDecoder(tableSize, nil).DecodeFull(block.bytes)
+	if want := (hpack.HeaderField{Name: "authorization", Value: token, Sensitive: true}); err != nil || !slices.Contains(fields, want) {
+		t.Errorf("the token is not among the %d fields: %v", len(fields), err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -28,6 +29,7 @@ func TestRequestsShareACheckOfTheSourceAddress(t *testing.T) {
 		}
 		s.watch()
 		time.Sleep(Recently)
+		synctest.Wait()
 		for range 100 {
 			if got := s.State(time.Now()).Liveness; got != Live {
 				t.Fatalf("the liveness is %d", got)
@@ -38,6 +40,7 @@ func TestRequestsShareACheckOfTheSourceAddress(t *testing.T) {
 		}
 		route.moved = true
 		time.Sleep(sourceCheckLasts)
+		synctest.Wait()
 		if got := s.State(time.Now()).Liveness; got != Stale {
 			t.Errorf("in another network, the liveness is %d", got)
 		}

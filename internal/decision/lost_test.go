@@ -39,10 +39,16 @@ func TestMarksAreLeftOnceTheFileHasARevocation(t *testing.T) {
 	}
 	marks := Marks{Paths: []string{filepath.Join(dir, "missing", "mark"), filepath.Join(dir, "mark")}, Installation: "first"}
 	s := open(marks)
-	if err := s.Drain("prod", "a", true); err != nil || marks.Exist() {
+	if err := s.Drain("prod", "a", true); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Keep(); err != nil || marks.Exist() {
 		t.Errorf("after a drain: %v; marked: %t", err, marks.Exist())
 	}
-	if err := s.Revoke("ann", time.Time{}, ""); err != nil || !marks.Exist() {
+	if err := s.Revoke("ann", time.Time{}, ""); err != nil || marks.Exist() {
+		t.Errorf("a revocation: %v; it has waited for the disks of the marks: %t", err, marks.Exist())
+	}
+	if _, err := s.Keep(); err != nil || !marks.Exist() {
 		t.Errorf("after a revocation: %v; marked: %t", err, marks.Exist())
 	}
 	marks.Installation = "second"

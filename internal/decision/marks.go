@@ -26,19 +26,26 @@ func (m Marks) isAt(path string) bool { return bytes.Equal(filestate.Content(pat
 // Exist reports whether any of the marks exists.
 func (m Marks) Exist() bool { return slices.ContainsFunc(m.Paths, m.isAt) }
 
-// leave writes the missing marks, if the state has a revocation.
-func (m Marks) leave(state *State) {
-	for _, path := range m.Paths {
-		if len(state.Revoked) > 0 && !m.isAt(path) {
-			_ = fileperm.WriteSecret(path, m.content()) // a revocation must not depend on that, and the next write tries again
-		}
-	}
-}
-
-// LeaveMarks makes the store write the marks whenever its file has a revocation, beginning now.
+// LeaveMarks makes the store write the marks if its file has a revocation: now, and in the next [Store.Keep] after
+// each write.
 func (s *Store) LeaveMarks(m Marks) {
 	s.writing.Lock()
-	defer s.writing.Unlock()
 	s.marks = m
-	m.leave(&s.file.state)
+	s.file.marked = false
+	s.writing.Unlock()
+	s.leaveMarks()
+}
+
+// leaveMarks writes the missing marks. It holds no lock meanwhile, because a mark may be on another disk, which must
+// not delay a revocation if it hangs.
+func (s *Store) leaveMarks() {
+	s.writing.Lock()
+	m, due := s.marks, !s.file.marked && len(s.file.state.Revoked) > 0
+	s.file.marked = true
+	s.writing.Unlock()
+	for _, path := range m.Paths {
+		if due && !m.isAt(path) {
+			_ = fileperm.WriteSecret(path, m.content()) // it is tried again after the next write
+		}
+	}
 }

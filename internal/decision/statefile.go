@@ -88,6 +88,7 @@ type stateFile struct {
 	seen     filestate.State
 	state    State
 	restored bool // a write has replaced another program's change, and Keep has not reported that yet
+	marked   bool // the marks have been checked since that read or write
 }
 
 // Keep makes sure that the file holds the state; call it about once a second, and before the
@@ -97,6 +98,7 @@ func (s *Store) Keep() (restored bool, err error) {
 	if s.path == "" {
 		return false, nil
 	}
+	defer s.leaveMarks()
 	if err := s.Flush(); err != nil {
 		return false, err
 	}
@@ -226,8 +228,7 @@ func (s *Store) write(state *State) error {
 	if !seen.Exists(s.path) {
 		return errors.New("the file was deleted as soon as it was written")
 	}
-	s.file = stateFile{seen, *state, restored}
-	s.marks.leave(state)
+	s.file = stateFile{seen: seen, state: *state, restored: restored}
 	s.logDropped(&found, state)
 	return nil
 }

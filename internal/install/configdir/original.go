@@ -78,8 +78,12 @@ func originalOf(file string, cfg *config.Configuration, loaded string) (_ Siblin
 }
 
 // clusterDirectories returns the directories of the clusters' kubeconfigs, unless one of those is in dir. A
-// copy in another directory still names the kubeconfigs beside its original.
+// copy in another directory still names the kubeconfigs beside its original. But the service loads the configuration
+// in [PackagedDirectory], even if that began as a copy.
 func clusterDirectories(dir string, cfg *config.Configuration) (all []string) {
+	if dir == PackagedDirectory || filestate.SameFile(dir, PackagedDirectory) {
+		return nil
+	}
 	for i := range cfg.Clusters {
 		path := cfg.Clusters[i].Kubeconfig.Path
 		if filestate.SameFile(filepath.Dir(path), dir) {

@@ -2,6 +2,7 @@ package configdir
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -91,5 +92,17 @@ func TestAFileInAnotherDirectoryIsACopyIfItConfiguresTheSameInstance(t *testing.
 		if err := s.CheckOverwrite(in.path("prod.token")); s.Original != c.original || (err != nil) != (c.original != "") {
 			t.Errorf("%s: the original is %q; CheckOverwrite: %v", name, s.Original, err)
 		}
+	}
+}
+
+func TestThePackagedConfigurationIsNoCopyOfOneElsewhere(t *testing.T) {
+	in := newInstallation(t)
+	_, cfg, err := ReadConfig(in.path(MainConfig))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(PackagedDirectory, MainConfig)
+	if original, _ := originalOf(file, cfg, ""); original.Path == in.path(MainConfig) {
+		t.Errorf("%s is taken for a copy of %s", file, original.Path)
 	}
 }

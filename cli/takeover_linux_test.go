@@ -159,6 +159,19 @@ func TestAReissueInDoubtOfTheStartChangesNothing(t *testing.T) {
 	m.expect(0, "starts in the context staging", "users reissue ci"+m.writing("second"))
 }
 
+func TestAFirstCertificateDoesNotChooseWhereATokenStarts(t *testing.T) {
+	m := newTeam(t)
+	m.addStaging()
+	m.expect(0, "Added", "users add ci --auth=token --cluster=staging"+m.writing("first"))
+	m.expect(0, "Added", "users add ci --cluster=prod")
+	token := regexp.MustCompile(`\{tokenSHA256: [^}]*\}`)
+	text := read(t, m.path("config.yaml"))
+	write(t, m.path("config.yaml"), token.ReplaceAllString(text, "$0, {certificate: {commonName: ci}}"))
+	write(t, m.path("start-clusters.json"), `{}`)
+	m.expect(0, "warning: .* in staging or in prod", "kubeconfig --client=ci")
+	m.expect(1, "nothing was changed.*not on record whether", "users reissue ci --auth=token"+m.writing("second"))
+}
+
 func TestACertificateWhoseStartIsInDoubtReachesNoOtherCluster(t *testing.T) {
 	m := newTeam(t)
 	m.addStaging()

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/cli/internal/command"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/access/issued"
@@ -78,10 +79,10 @@ func (w *kubeconfigOptions) chooseStart(ctx context.Context, k *api.Config, cfg 
 	other := w.otherLikelyStart(k, cfg)
 	switch {
 	case recorded || other == "":
-	case len(w.clusters) > 0:
-		w.warn("%s, and this one starts in %s", w.describeDoubt(k, other), w.start(k))
-	case hasCertificate(file, w.client):
+	case len(w.clusters) == 0 && hasCertificate(file, w.client):
 		return fmt.Errorf("%w\n%s", w.doubtError(k, cfg, file, other), chooseOnce)
+	case len(w.clusters) > 0, hasToken(cfg, w.client): // a record would also decide where the token's next kubeconfig starts
+		w.warn("%s, and this one starts in %s", w.describeDoubt(k, other), w.start(k))
 	default:
 		w.warn("no earlier kubeconfig of %s is on record, so this one and later ones start in %s. To start in %s, set that in "+
 			"start-clusters.json beside the configuration, and run this command again", w.client, w.start(k), other)
@@ -94,6 +95,12 @@ func (w *kubeconfigOptions) chooseStart(ctx context.Context, k *api.Config, cfg 
 func hasCertificate(file, client string) bool {
 	all, _ := issued.Read(filepath.Dir(file)) // kuberelay doctor reports a record that cannot be read
 	return slices.ContainsFunc(all, func(c issued.Certificate) bool { return c.Client == client })
+}
+
+func hasToken(cfg *config.Configuration, client string) bool {
+	return slices.ContainsFunc(cfg.Clients, func(c config.Client) bool {
+		return c.Name == client && slices.ContainsFunc(c.Match, func(m identify.Match) bool { return m.TokenSHA256 != "" })
+	})
 }
 
 // describeDoubt says that the last kubeconfig may have started in another cluster than k does.

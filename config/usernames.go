@@ -202,7 +202,7 @@ func (c *Configuration) UserNameCheck() func(who *identify.Identity, cluster, us
 			}
 			// The issuer, or the person, has chosen such a name without regard to the cluster's users. In contrast, a token
 			// whose user is an address, an account's name or a name with the people's prefix is that person's own.
-			isForeignName := method == identify.OIDC && user == name && team.nameSource(c.Issuers).claim != "email"
+			isForeignName := method == identify.OIDC && user == name && team.People.Claim != "email"
 			if names.isReserved(user, isForeignName, isOwn) {
 				return &message.AdviceError{
 					Problem: fmt.Sprintf("the user name %q is reserved for another client", shorten(user)),

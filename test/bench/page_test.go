@@ -109,7 +109,7 @@ func TestTheREADMERepeatsTheFiguresOfTheManual(t *testing.T) {
 		milliseconds("proxy-distant", 2) + " instead of " + milliseconds("proxy-distant", 1),
 		milliseconds("proxy-plugin", 2) + " instead of " + milliseconds("proxy-plugin", 1),
 		ratios("get", wrk), ratios("serve", wrk), ratios("http2-get", h2load),
-		figure("write", 4) + " times", figure("latency", nextRow+4) + " times",
+		figure("steady", 4) + " times", figure("write", 4) + " times", figure("latency", nextRow+4) + " times",
 		figure("idle", 2) + " KiB", figure("idle-http2", 2) + " KiB over HTTP/2",
 	} {
 		if !strings.Contains(string(readme), want) {

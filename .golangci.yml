@@ -101,7 +101,7 @@ linters:
       - path: ^internal/(hosts/report|cause/(cause|table))\.go$
         linters: [gosec]
         text: G101 # Names of faults of a credential, and sentences about them.
-      - path: ^internal/net/rawio/calls_linux\.go$
+      - path: ^internal/net/(rawio/calls|hangup/closed)_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.
       - path: ^(cli|internal/recording|internal/recording/playback|test/bench)/

@@ -31,11 +31,11 @@ type gzipWriter struct{ *gzip.Writer }
 
 var gzipWriters = sync.Pool{New: func() any {
 	w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
-	return gzipWriter{w}
+	return w
 }}
 
 func newGzipWriter(to io.Writer) gzipWriter {
-	w := gzipWriters.Get().(gzipWriter)
+	w := gzipWriter{gzipWriters.Get().(*gzip.Writer)}
 	w.Reset(to)
 	return w
 }
@@ -44,7 +44,7 @@ func newGzipWriter(to io.Writer) gzipWriter {
 func (w gzipWriter) finish() {
 	_ = w.Close() // the client may be gone
 	w.Reset(nil)  // or the pool would keep the response
-	gzipWriters.Put(w)
+	gzipWriters.Put(w.Writer)
 }
 
 // withFastGzip compresses in the place of a promhttp handler, which has no option for the level. It does so only

@@ -16,7 +16,7 @@ import (
 
 func TestFastGzipChangesOnlyTheLevel(t *testing.T) {
 	working := prometheus.NewRegistry()
-	working.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "a"}))
+	working.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "a", Help: "A gauge."}))
 	failing := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return nil, errors.New("broken") })
 	type result struct {
 		Code   int

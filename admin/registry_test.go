@@ -91,7 +91,7 @@ func TestTheLabelsOfComputedGaugesMatchTheirDescriptors(t *testing.T) {
 
 func TestAScrapeOutlivesACollectorThatPanics(t *testing.T) {
 	r := newRegistry()
-	r.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "a"}))
+	r.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "a", Help: "A gauge."}))
 	planted := plant.At(t, "metrics")
 	r.Gather()
 	planted.Await()

@@ -59,7 +59,9 @@ func (h *headerBlock) encode(r *Request, first bool) {
 // add appends a field, with its name in lower case.
 func (h *headerBlock) add(name, value string) {
 	const neverIndexed, fieldOverhead = 0x10, 32
-	h.bytes = appendLower(appendLength(append(h.bytes, neverIndexed), plain, len(name)), name)
+	h.bytes = append(h.bytes, neverIndexed)
+	h.bytes = appendLength(h.bytes, plain, len(name))
+	h.bytes = appendLower(h.bytes, name)
 	h.bytes = appendValue(h.bytes, value)
 	h.size += uint64(len(name) + len(value) + fieldOverhead)
 }

@@ -149,13 +149,21 @@ const leaveTimeout = 5 * time.Second
 // running any more. Without Leave before it, peers report the node as failed. It can
 // be called again.
 func (m *Mesh) Stop() error {
+	first, err := m.shutDown()
+	if first { // later, the same metrics may be another mesh's
+		m.metrics.unregister(m.options.Registerer)
+	}
+	return err
+}
+
+// shutDown ends the mesh's goroutines, and reports whether it was the first call to do so.
+func (m *Mesh) shutDown() (first bool, err error) {
 	m.life.mu.Lock()
 	defer m.life.mu.Unlock()
 	if m.life.stopped {
-		return nil
+		return false, nil
 	}
 	m.life.stopped = true
-	var err error
 	if m.life.started {
 		m.endpoint.stopSending()
 		m.life.stopJoining()
@@ -166,8 +174,7 @@ func (m *Mesh) Stop() error {
 		m.life.loops.Wait()
 		m.endpoint.senders.Wait()
 	}
-	m.metrics.unregister(m.options.Registerer)
-	return err
+	return true, err
 }
 
 // maintain forgets what has expired, continues a change of keys, and publishes a periodic beacon.

@@ -266,6 +266,20 @@ func TestMetricsAreWellNamedAndExistFromTheStart(t *testing.T) {
 	}
 }
 
+func TestAnotherStopLeavesTheMetricsOfTheNextMesh(t *testing.T) {
+	first := unstarted(t)
+	if err := first.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	unstarted(t, func(_ *Config, o *Options) { o.Registerer = first.registry })
+	if err := first.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	if families, err := first.registry.Gather(); err != nil || len(families) == 0 {
+		t.Errorf("the next mesh has %d metrics, %v", len(families), err)
+	}
+}
+
 func TestObservationsOfOneNodeAreBounded(t *testing.T) {
 	n := unstarted(t)
 	for i := range wire.MaxFacts + 50 {

@@ -128,7 +128,11 @@ func (d *directory) onPeer(p gossip.Peer) {
 	}
 	maps.DeleteFunc(d.states, func(name, _ string) bool { return !listed[name] })
 	d.states[p.Name] = state
-	d.event(admin.Event{Kind: admin.EventPeer, Text: fmt.Sprintf("peer %s (%s) is %s", p.Name, p.Address, state)})
+	verb := "is"
+	if state == admin.PeerLeft {
+		verb = "has"
+	}
+	d.event(admin.Event{Kind: admin.EventPeer, Text: fmt.Sprintf("peer %s (%s) %s %s", p.Name, p.Address, verb, state)})
 }
 
 func (d *directory) publish(peers []gossip.Peer) {

@@ -87,7 +87,7 @@ func TestTheStatusShowsThePeers(t *testing.T) {
 	a.await("b no longer has the server", func() bool { return len(a.peer("b").Observations) == 0 })
 
 	b.AnnounceLeave()
-	a.awaitEvent(admin.EventPeer, "peer b ("+a.peer("b").Address+") is "+admin.PeerLeft)
+	a.awaitEvent(admin.EventPeer, "peer b ("+a.peer("b").Address+") has left")
 	ctx, cancel := context.WithTimeout(t.Context(), LeaveTimeout)
 	defer cancel()
 	b.Leave(ctx)

@@ -73,7 +73,7 @@ func (e environment) startPassing(ctx context.Context, name string) (*proxy, err
 	const room = idleConnections + 100
 	file := filepath.Join(e.dir, name+".conf")
 	text, announces, addr := fmt.Sprintf(passthroughConfig, e.kubeconfig, room), announceServe, ""
-	cmd := exec.CommandContext(ctx, e.kuberelay, "serve", "--config", file)
+	cmd := e.serveCommand(ctx, file)
 	if name == haproxyTCP {
 		program, err := findReference(haproxy)
 		if err != nil {

@@ -9,7 +9,9 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
@@ -98,6 +100,13 @@ func (e environment) servers(n int) []string {
 		urls = append(urls, "https://"+a)
 	}
 	return urls
+}
+
+// serveCommand returns the command that serves a configuration file. Its cache is removed with the run's directory.
+func (e environment) serveCommand(ctx context.Context, file string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, e.kuberelay, "serve", "--config", file)
+	cmd.Env = slices.Concat(cmd.Environ(), []string{"XDG_CACHE_HOME=" + filepath.Join(e.dir, "cache")}, e.variables)
+	return cmd
 }
 
 // What begins the line with which a proxy announces its address.

@@ -136,7 +136,5 @@ func (e environment) serveInstallation(ctx context.Context, n installation) (*pr
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, e.kuberelay, "serve", "--config", path)
-	cmd.Env = append(cmd.Environ(), e.variables...)
-	return startProxy(ctx, announceServe, "", cmd)
+	return startProxy(ctx, announceServe, "", e.serveCommand(ctx, path))
 }

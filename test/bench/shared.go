@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 )
@@ -63,7 +62,5 @@ listeners:
 	if err := os.WriteFile(file, []byte(b.String()), 0o600); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, e.kuberelay, "serve", "--config", file)
-	cmd.Env = append(cmd.Environ(), e.variables...)
-	return startProxy(ctx, announceServe, "", cmd)
+	return startProxy(ctx, announceServe, "", e.serveCommand(ctx, file))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -104,7 +103,7 @@ func (e environment) startForShells(ctx context.Context, name string) (*proxy, e
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
-	p, err := startProxy(ctx, announceServe, "", exec.CommandContext(ctx, e.kuberelay, "serve", "--config", file))
+	p, err := startProxy(ctx, announceServe, "", e.serveCommand(ctx, file))
 	if err == nil {
 		p.shells = setup
 	}

@@ -33,8 +33,10 @@ func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, o
 		switch decision, retryAt, reason := c.mayWrite(m, remote, opened); {
 		case decision == verify.Allow:
 			return nil
-		case decision != verify.Deny:
+		case decision == verify.Wait, decision == verify.StartCheck:
 			// A check is running, so wait for its result without a retry timer.
+		case decision == verify.CheckLater && !c.hasOtherVerified(m):
+			retry = time.After(time.Until(retryAt))
 		case errors.Is(reason, hosts.ErrNoGrantAnywhere):
 			return httpclient.DeclinedError{Err: reason}
 		case retryAt.IsZero(), !time.Now().Before(deadline), c.hasOtherVerified(m):

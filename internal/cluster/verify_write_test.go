@@ -161,3 +161,39 @@ func TestA403ForTheUIDAllowsWritesOnlyWithAnotherCredential(t *testing.T) {
 		})
 	}
 }
+
+func TestAWriteIsNotRefusedForACheckThatIsOlderThanItsConnection(t *testing.T) {
+	testnet.Test(t, func(t *testing.T) {
+		asked := make(chan struct{}, 2)
+		timesOut := fakeapi.Delay(writeRetryPeriod+2*time.Second, fakeapi.Text(500, ""))
+		c, id := afterAnOutage(t, 2, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			asked <- struct{}{}
+			timesOut.ServeHTTP(w, r)
+		}))
+		first := make(chan error)
+		go func() { first <- c.send(id, true, false) }()
+		<-asked
+		<-time.After(time.Second) // on the simulated clock
+		if err := errors.Join(c.send(id, true, true), <-first); err != nil {
+			t.Error(err)
+		}
+		if len(asked) != 1 {
+			t.Error("the second write has had no check of its own")
+		}
+	})
+}
+
+func TestAWriteIsNotSentOnAConnectionThatWasClosedDuringTheCheck(t *testing.T) {
+	testnet.Test(t, func(t *testing.T) {
+		// The server waits 10 s for a connection's first request, and a kube-apiserver 32 s.
+		c, id := afterAnOutage(t, 2, fakeapi.Delay(20*time.Second, namespaceWith("fakeapi")))
+		err := c.send(id, true, false)
+		failed, _ := errors.AsType[*httpclient.Error](err)
+		if !errors.As(err, new(httpclient.DeclinedError)) || !failed.NothingWritten() {
+			t.Errorf("the write ended with %v, so it cannot be repeated", err)
+		}
+		if err := c.send(id, true, false); err != nil {
+			t.Errorf("the repeated write ended with %v", err)
+		}
+	})
+}

@@ -21,6 +21,9 @@ const (
 	Wait
 	// StartCheck means that the caller starts a check of the address, and then waits as for Wait.
 	StartCheck
+	// CheckLater means that the latest check is older than a write's connection, and would otherwise have allowed
+	// the write. The caller asks again when the next check may start.
+	CheckLater
 )
 
 // Dial is one connection that waits for a decision. The caller keeps the exported fields up to date.
@@ -88,12 +91,15 @@ func (r *Record) covers(opened time.Time) bool {
 }
 
 // MayWrite decides whether a write may use a connection that was opened at the given time. After
-// StartCheck, the caller must call [Record.EndWriteCheck]. With Deny, retryAt is when another check may
-// have a better result, or zero if it would have the same.
+// StartCheck, the caller must call [Record.EndWriteCheck]. With Deny and CheckLater, retryAt is when
+// another check may have a better result, or zero if it would have the same.
 func (r *Record) MayWrite(opened, now time.Time) (d Decision, retryAt time.Time, err error) {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	switch last := r.writeCheck; {
+	last := r.writeCheck
+	// An API server whose authorizer is down responds with 5xx, and may still serve the client.
+	mayServe := last.failure.ServerError && r.state(now) != Foreign
+	switch {
 	case r.covers(opened):
 		return Allow, time.Time{}, nil
 	case last.running:
@@ -101,9 +107,10 @@ func (r *Record) MayWrite(opened, now time.Time) (d Decision, retryAt time.Time,
 	case !now.Before(last.next):
 		r.writeCheck = writeCheck{running: true, began: now}
 		return StartCheck, time.Time{}, nil
-	case last.failure.ServerError && !last.began.Before(opened) && r.state(now) != Foreign:
-		// An API server whose authorizer is down responds with 5xx, and may still serve the client.
+	case mayServe && !last.began.Before(opened):
 		return Allow, time.Time{}, nil
+	case mayServe && last.failure.RetryAfter == 0:
+		return CheckLater, last.next, last.err
 	case errors.Is(last.err, ErrNoGrant) && r.tracker.identified() && r.tracker.noGrantAnywhere():
 		return Deny, time.Time{}, hosts.ErrNoGrantAnywhere
 	case last.failure.Withheld, last.failure.Unauthenticated, errors.As(last.err, new(ForeignError)):

@@ -137,7 +137,7 @@ func TestWritesShareOneCheck(t *testing.T) {
 	want(t, "the second write", ask(second), Wait)
 	f.at[0].EndWriteCheck(status500.failure, nil, f.now)
 	want(t, "the first, after a 500", ask(first), Allow)
-	want(t, "the second, whose connection is newer than the check", ask(second), Deny)
+	want(t, "the second, whose connection is newer than the check", ask(second), CheckLater)
 	f.advance(writeCheckInterval)
 	want(t, "the second, after the interval", ask(second), StartCheck)
 }

@@ -107,12 +107,11 @@ func (x *exchange) sendHTTP1(
 	ctx context.Context, r *Request, c *conn, head []byte,
 ) (*http.Response, *upgradedConn, *Error) {
 	timeout := x.timeout(r)
-	if verify := x.t.o.VerifyWrite; r.Write && verify != nil {
-		if err := verify(ctx, c.sock.RemoteAddr(), c.sock.opened); err != nil {
+	if r.Write && x.t.o.VerifyWrite != nil {
+		if err := x.verifyWrite(ctx, c, timeout); err != nil {
 			x.t.discard(c, true)
 			return nil, nil, &Error{Phase: PhaseDial, Addr: x.t.o.Address, Err: ended(ctx, err)}
 		}
-		c.arm(time.Now(), timeout-timeout/16, timeout)
 	}
 	x.c = c
 	c.long.Store(timeout < 0 || x.upgrade)
@@ -143,6 +142,22 @@ func (x *exchange) sendHTTP1(
 		c.wait.Store(waiting)
 	}
 	return x.await(ctx, r)
+}
+
+var errClosedDuringCheck = DeclinedError{Err: errors.New("the server has closed the connection during the identity check")}
+
+// verifyWrite waits until a write may use the connection, and then renews the deadline. A server closes a connection
+// that stays unused for long. A write that was sent there would fail with an unknown outcome.
+func (x *exchange) verifyWrite(ctx context.Context, c *conn, timeout time.Duration) error {
+	if err := x.t.o.VerifyWrite(ctx, c.sock.RemoteAddr(), c.sock.opened); err != nil {
+		return err
+	}
+	now := time.Now()
+	c.arm(now, timeout-timeout/16, timeout)
+	if hasWaited := now.Sub(x.sentAt) >= recheck; hasWaited && !c.stillIdle() {
+		return errClosedDuringCheck
+	}
+	return nil
 }
 
 // bind has the end of ctx close the connection.

@@ -4,7 +4,6 @@ import (
 	"compress/gzip"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 )
@@ -47,18 +46,16 @@ func (w gzipWriter) finish() {
 	gzipWriters.Put(w.Writer)
 }
 
-// withFastGzip compresses in the place of a promhttp handler, which has no option for the level. It does so only
-// if gzip is all that the client names, as Prometheus does, and leaves any negotiation to the handler.
-func withFastGzip(metrics http.Handler) http.Handler {
+// withGzip compresses a handler's responses for the clients that accept that.
+func withGzip(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !slices.Equal(r.Header.Values("Accept-Encoding"), []string{"gzip"}) {
-			metrics.ServeHTTP(w, r)
+		w.Header().Add("Vary", "Accept-Encoding")
+		if !acceptsGzip(r) {
+			h.ServeHTTP(w, r)
 			return
 		}
-		r = r.Clone(r.Context())
-		r.Header.Del("Accept-Encoding")
 		response := &gzipResponse{ResponseWriter: w}
-		metrics.ServeHTTP(response, r)
+		h.ServeHTTP(response, r)
 		response.WriteHeader(http.StatusOK)
 		if response.packed.Writer != nil {
 			response.packed.finish()

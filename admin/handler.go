@@ -8,13 +8,9 @@ import (
 	"log"
 	"net/http"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
-
-// maxScrapes bounds how many /metrics responses are produced at once.
-const maxScrapes = 4
 
 // pages serves the read-only endpoints that the admin address and the control socket share.
 type pages struct {
@@ -38,10 +34,7 @@ func newPages(o Options, isOperator func(context.Context) bool) (*pages, error) 
 // handler serves the pages. The caller adds the checks of [guard].
 func (s *pages) handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/metrics", withFastGzip(promhttp.HandlerFor(s.options.Registry, promhttp.HandlerOpts{
-		ErrorLog: s.errorLog, ErrorHandling: promhttp.ContinueOnError,
-		EnableOpenMetrics: true, MaxRequestsInFlight: maxScrapes,
-	})))
+	mux.Handle("/metrics", withGzip(&scrapeHandler{registry: s.options.Registry, errorLog: s.errorLog}))
 	mux.HandleFunc("/healthz", s.healthz)
 	mux.HandleFunc("/readyz", s.readyz)
 	if s.options.MetricsOnly {

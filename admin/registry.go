@@ -7,19 +7,14 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Registry is like a [prometheus.Registry], but has the library check and sort the series only if they differ from
-// those of the previous scrape. With many clusters, that is most of the work of gathering. Each scrape still runs
-// all collectors.
+// Registry is like a [prometheus.Registry], but can run its collectors without checking and sorting their series. A
+// [scrapeHandler] does that only when the series have changed.
 type Registry struct {
-	collectors *prometheus.Registry        // of concurrentCollector; it is never gathered
-	order      atomic.Pointer[seriesOrder] // of the latest scrape without errors
+	collectors *prometheus.Registry // of concurrentCollector; it is never gathered
+	collected  atomic.Int64         // how many metrics the collectors sent last time
 }
 
-func newRegistry() *Registry {
-	r := &Registry{collectors: prometheus.NewRegistry()}
-	r.order.Store(new(seriesOrder))
-	return r
-}
+func newRegistry() *Registry { return &Registry{collectors: prometheus.NewRegistry()} }
 
 // Register implements [prometheus.Registerer].
 func (r *Registry) Register(c prometheus.Collector) error {
@@ -38,21 +33,13 @@ func (r *Registry) Unregister(c prometheus.Collector) bool { return r.collectors
 
 // Gather implements [prometheus.Gatherer].
 func (r *Registry) Gather() ([]*dto.MetricFamily, error) {
-	order := r.order.Load()
-	metrics := r.collect(len(order.positions))
-	if families, same := order.arrange(metrics); same {
-		return families, nil
-	}
-	families, order, err := checkAndSort(metrics)
-	if err == nil {
-		r.order.Store(order)
-	}
-	return families, err
+	g, err := checkAndSort(r.collect())
+	return g.families, err
 }
 
-// collect runs all collectors. expected is the probable number of metrics.
-func (r *Registry) collect(expected int) []prometheus.Metric {
-	metrics := make([]prometheus.Metric, 0, expected)
+// collect runs all collectors.
+func (r *Registry) collect() []prometheus.Metric {
+	metrics := make([]prometheus.Metric, 0, r.collected.Load())
 	collected := make(chan prometheus.Metric, 1000) // as large as the library's
 	concurrentCollector{r.collectors}.Collect(collected)
 	for running := 0; ; {
@@ -64,6 +51,7 @@ func (r *Registry) collect(expected int) []prometheus.Metric {
 		}
 		running += change.by
 		if running == 0 {
+			r.collected.Store(int64(len(metrics)))
 			return metrics
 		}
 	}
@@ -83,4 +71,46 @@ type runningChange struct {
 func (c concurrentCollector) Collect(to chan<- prometheus.Metric) {
 	to <- runningChange{by: 1}
 	metricsGuard.Go(func() { c.Collector.Collect(to) }, func() { to <- runningChange{by: -1} })
+}
+
+// gathered is a set of series that the library has checked and sorted.
+type gathered struct {
+	families []*dto.MetricFamily
+	metricOf map[*dto.Metric]prometheus.Metric // what has written each series
+}
+
+// checkAndSort has a [prometheus.Registry] gather the metrics. After an error, it returns those without a fault.
+func checkAndSort(metrics []prometheus.Metric) (gathered, error) {
+	metricOf := make(map[*dto.Metric]prometheus.Metric, len(metrics))
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(tracingCollector{metrics, metricOf})
+	families, err := registry.Gather()
+	return gathered{families, metricOf}, err
+}
+
+// tracingCollector sends given metrics, and records which of them writes each [dto.Metric].
+type tracingCollector struct {
+	metrics  []prometheus.Metric
+	metricOf map[*dto.Metric]prometheus.Metric // Gather writes all metrics on its caller's goroutine
+}
+
+// Describe implements [prometheus.Collector]. The descriptors were checked when their collectors were registered.
+func (tracingCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements [prometheus.Collector].
+func (c tracingCollector) Collect(to chan<- prometheus.Metric) {
+	for _, m := range c.metrics {
+		to <- tracedMetric{m, c.metricOf}
+	}
+}
+
+type tracedMetric struct {
+	prometheus.Metric
+	metricOf map[*dto.Metric]prometheus.Metric
+}
+
+// Write implements [prometheus.Metric].
+func (m tracedMetric) Write(out *dto.Metric) error {
+	m.metricOf[out] = m.Metric
+	return m.Metric.Write(out)
 }

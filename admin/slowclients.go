@@ -14,6 +14,17 @@ const maxUnsent = 32 << 20
 // chunkSize is the size up to which the chunks of a response's body grow.
 const chunkSize = 128 << 10
 
+// fullChunks has the chunks of responses that were sent. As garbage, those of a large scrape would cost more than
+// its text.
+var fullChunks = sync.Pool{New: func() any { return new([chunkSize]byte) }}
+
+func newChunk(size int) []byte {
+	if size == chunkSize {
+		return fullChunks.Get().(*[chunkSize]byte)[:0]
+	}
+	return make([]byte, 0, size)
+}
+
 // responseBuffer buffers each response and sends it after the handler has returned. A slow client
 // therefore holds neither one of the maxScrapes slots nor a busy connection, which the limiter would
 // never close to make room. The zero value is ready to use.
@@ -45,7 +56,7 @@ func (r *response) WriteHeader(code int) {
 func (r *response) Write(b []byte) (int, error) {
 	r.WriteHeader(http.StatusOK)
 	if n := len(r.body); n == 0 || len(b) > cap(r.body[n-1])-len(r.body[n-1]) {
-		r.body = append(r.body, make([]byte, 0, max(len(b), min(r.size, chunkSize))))
+		r.body = append(r.body, newChunk(max(len(b), min(r.size, chunkSize))))
 	}
 	last := &r.body[len(r.body)-1]
 	*last = append(*last, b...)
@@ -64,6 +75,9 @@ func (o *responseBuffer) handler(h http.Handler) http.Handler {
 		w.WriteHeader(made.code)
 		for _, chunk := range made.body {
 			_, _ = w.Write(chunk) // the client may be gone
+			if cap(chunk) == chunkSize {
+				fullChunks.Put((*[chunkSize]byte)(chunk[:chunkSize]))
+			}
 		}
 	})
 }

@@ -8,10 +8,13 @@ import (
 	"net/http"
 	"net/url"
 	"runtime"
+	"sync"
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -36,6 +39,8 @@ type Endpoint struct {
 	// Authority holds the certificates, in PEM, that verify the server. If it is empty, the
 	// system's are used. It is shared and must not be changed.
 	Authority []byte
+	// AuthorityDates returns the dates of the certificate in Authority that expires last, or zero if there is none.
+	AuthorityDates func() expiry.Dates
 	// Proxy is the kubeconfig's proxy-url, else HTTPS_PROXY and NO_PROXY of the
 	// environment, with CIDRs in NO_PROXY. It returns nil for a direct
 	// connection, and is never nil itself.
@@ -71,6 +76,7 @@ func newEndpoint(c *rest.Config, certificate *tls.Certificate, userAgent string)
 
 		DisableCompression: c.DisableCompression,
 	}
+	e.AuthorityDates = sync.OnceValue(func() expiry.Dates { return expiry.Last(pemcert.Parse(e.Authority)) })
 	if e.Proxy == nil {
 		e.Proxy = utilnet.NewProxierWithNoProxyCIDR(http.ProxyFromEnvironment)
 	}

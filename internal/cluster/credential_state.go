@@ -7,14 +7,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
-	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 )
 
 // AuthorityExpiry returns the dates of the kubeconfig's CA, which are zero if the system's CAs are used.
-func (c *Cluster) AuthorityExpiry() expiry.Dates {
-	return expiry.Last(pemcert.Parse(c.kubeconfig.Endpoint().Authority))
-}
+func (c *Cluster) AuthorityExpiry() expiry.Dates { return c.kubeconfig.Endpoint().AuthorityDates() }
 
 // CredentialExpiry returns when the kubeconfig's credential expires, and whether it is read from
 // a file.

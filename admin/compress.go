@@ -1,9 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"compress/gzip"
 	"io"
+	"mime"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -90,12 +93,12 @@ func (r *gzipResponse) Write(b []byte) (int, error) {
 	return r.packed.Write(b)
 }
 
-// acceptsGzip reports whether Accept-Encoding lists gzip without a q-value. A q-value could be 0, and
-// an uncompressed response is always acceptable.
+// acceptsGzip reports whether Accept-Encoding lists gzip, other than with a q-value of 0.
 func acceptsGzip(r *http.Request) bool {
-	for coding := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
-		if strings.TrimSpace(coding) == "gzip" {
-			return true
+	for item := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
+		if coding, parameters, _ := mime.ParseMediaType(item); coding == "gzip" {
+			q, err := strconv.ParseFloat(cmp.Or(parameters["q"], "1"), 64)
+			return err == nil && q > 0
 		}
 	}
 	return false

@@ -7,8 +7,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Registry is like a [prometheus.Registry], but can run its collectors without checking and sorting their series. A
-// [scrapeHandler] does that only when the series have changed.
+// Registry is like a [prometheus.Registry], but keeps collecting apart from checking and sorting the series. A
+// [scrapeHandler] can thus skip the latter while the series stay the same.
 type Registry struct {
 	collectors *prometheus.Registry // of concurrentCollector; it is never gathered
 	collected  atomic.Int64         // how many metrics the collectors sent last time

@@ -79,14 +79,15 @@ func appendSamples(to []sample, m *dto.Metric) []sample {
 }
 
 // newTextTemplate returns the template for what the library has gathered, and its values. It returns nil unless
-// these give the library's text byte for byte, as they would not for a series with a time stamp.
+// these give exactly the library's text, as they would not for a series with a time stamp.
 func newTextTemplate(g gathered, format expfmt.Format) (*textTemplate, []float64) {
 	text, err := encodeFamilies(g.families, format)
 	if err != nil {
 		return nil, nil
 	}
-	t := &textTemplate{format: format, series: make(map[seriesID]lineRange, len(g.metricOf))}
-	var samples []sample
+	pieces := cutOutValues(text)
+	t := &textTemplate{format: format, series: make(map[seriesID]lineRange, len(g.metricOf)), kept: make([]any, 0, len(g.metricOf))}
+	samples := make([]sample, 0, len(pieces))
 	for _, family := range g.families {
 		for _, written := range family.GetMetric() {
 			first := len(samples)
@@ -96,7 +97,6 @@ func newTextTemplate(g gathered, format expfmt.Format) (*textTemplate, []float64
 			t.kept = append(t.kept, pointer)
 		}
 	}
-	pieces := cutOutValues(text)
 	if len(pieces) != len(samples)+1 || len(t.series) != len(t.kept) {
 		return nil, nil
 	}
@@ -107,9 +107,8 @@ func newTextTemplate(g gathered, format expfmt.Format) (*textTemplate, []float64
 		t.lines[i] = templateLine{pieces[i], s.isCount}
 		values[i] = s.value
 	}
-	var filled strings.Builder
-	filled.Grow(len(text))
-	if t.fill(&filled, values); filled.String() != text {
+	var filled maphash.Hash
+	if t.fill(&filled, values); filled.Sum64() != maphash.String(filled.Seed(), text) {
 		return nil, nil
 	}
 	return t, values
@@ -128,7 +127,8 @@ func encodeFamilies(families []*dto.MetricFamily, format expfmt.Format) (string,
 }
 
 // cutOutValues returns the text before each value, and then the rest. Each line but a comment ends with a value.
-func cutOutValues(text string) (pieces []string) {
+func cutOutValues(text string) []string {
+	pieces := make([]string, 0, strings.Count(text, "\n")+1)
 	from, at := 0, 0
 	for line := range strings.Lines(text) {
 		if line[0] != '#' {

@@ -3,6 +3,8 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,12 +16,17 @@ import (
 // maxScrapes bounds how many /metrics responses are produced at once.
 const maxScrapes = 4
 
+// maxTemplates is for how many formats the text is kept. Prometheus and another agent may ask for different ones.
+const maxTemplates = 4
+
 // scrapeHandler serves /metrics without compression. Each scrape runs all collectors.
 type scrapeHandler struct {
 	registry *Registry
 	errorLog promhttp.Logger
 	running  atomic.Int32
-	template atomic.Pointer[textTemplate] // of the latest scrape in a text format, or nil
+
+	mu        sync.Mutex
+	templates []*textTemplate // one for each format, the oldest first; guarded by mu
 }
 
 var scrapeFormats = expfmt.DefaultOpenMetricsAcceptedFormats()
@@ -35,7 +42,7 @@ func (h *scrapeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	isText := format.FormatType() == expfmt.TypeTextPlain || format.FormatType() == expfmt.TypeOpenMetrics
 	wantsAllAsText := isText && r.URL.RawQuery == "" // a query can select series
 
-	if t := h.template.Load(); wantsAllAsText && t != nil && t.format == format {
+	if t := h.template(format); wantsAllAsText && t != nil {
 		if values, same := t.read(metrics); same {
 			serveTemplate(w, t, values)
 			return
@@ -44,7 +51,7 @@ func (h *scrapeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g, err := checkAndSort(metrics)
 	if wantsAllAsText && err == nil {
 		if t, values := newTextTemplate(g, format); t != nil {
-			h.template.Store(t)
+			h.keep(t)
 			serveTemplate(w, t, values)
 			return
 		}
@@ -52,6 +59,25 @@ func (h *scrapeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	promhttp.HandlerFor(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return g.families, err }), promhttp.HandlerOpts{
 		ErrorLog: h.errorLog, ErrorHandling: promhttp.ContinueOnError, AcceptedFormats: scrapeFormats, DisableCompression: true,
 	}).ServeHTTP(w, r)
+}
+
+// template returns the latest template for a format, or nil.
+func (h *scrapeHandler) template(format expfmt.Format) *textTemplate {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range h.templates {
+		if t.format == format {
+			return t
+		}
+	}
+	return nil
+}
+
+func (h *scrapeHandler) keep(t *textTemplate) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.templates = append(slices.DeleteFunc(h.templates, func(old *textTemplate) bool { return old.format == t.format }), t)
+	h.templates = slices.Delete(h.templates, 0, max(0, len(h.templates)-maxTemplates))
 }
 
 func serveTemplate(w http.ResponseWriter, t *textTemplate, values []float64) {

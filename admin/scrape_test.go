@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -111,7 +112,9 @@ func TestAScrapeHasTheLibrarysText(t *testing.T) {
 		h := withGzip(&scrapeHandler{registry: ours})
 		for _, step := range steps {
 			step.do()
-			for _, request := range [][2]string{{"/metrics", ""}, {"/metrics", "gzip"}, {"/metrics?name[]=s", "gzip;q=0"}} {
+			for _, request := range [][2]string{
+				{"/metrics", ""}, {"/metrics", "gzip"}, {"/metrics", "br, gzip; q=0.8,identity;q=0.3"}, {"/metrics?name[]=s", "gzip;q=0.0"},
+			} {
 				want, got := scrapeWith(t, reference, request[0], accept, request[1]), scrapeWith(t, h, request[0], accept, request[1])
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("%s, %q, %q (-want +got):\n%s", step.name, accept, request, diff)
@@ -124,19 +127,25 @@ func TestAScrapeHasTheLibrarysText(t *testing.T) {
 func TestTheSameSeriesAreNotEncodedAgain(t *testing.T) {
 	m := filled()
 	h := &scrapeHandler{registry: m.Registry()}
-	for _, accept := range []string{"", acceptText, acceptOpenMetrics} {
-		before := h.template.Load()
+	accepts := []string{"", acceptText, acceptOpenMetrics}
+	for _, accept := range accepts {
 		scrapeWith(t, h, "/metrics", accept, "")
-		first := h.template.Load()
-		m.Upstream("prod", "a").FirstByte(time.Second)
-		var scrapes sync.WaitGroup
-		for range maxScrapes {
-			scrapes.Go(func() { scrapeWith(t, h, "/metrics", accept, "") })
-		}
-		scrapes.Wait()
-		if first == before || h.template.Load() != first {
-			t.Errorf("%q has got no template, or a second one", accept)
-		}
+	}
+	first := slices.Clone(h.templates)
+	m.Upstream("prod", "a").FirstByte(time.Second)
+	var scrapes sync.WaitGroup
+	for _, accept := range accepts {
+		scrapes.Go(func() { scrapeWith(t, h, "/metrics", accept, "") })
+	}
+	scrapes.Wait()
+	if len(first) != len(accepts) || !slices.Equal(h.templates, first) {
+		t.Errorf("%d formats have got %d templates, or new ones later", len(accepts), len(first))
+	}
+	for _, escaping := range []string{"dots", "values"} {
+		scrapeWith(t, h, "/metrics", "text/plain;escaping="+escaping, "")
+	}
+	if len(h.templates) != maxTemplates || slices.Contains(h.templates, first[0]) {
+		t.Errorf("%d templates are kept, or the oldest one is", len(h.templates))
 	}
 }
 

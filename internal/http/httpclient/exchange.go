@@ -144,7 +144,7 @@ func (x *exchange) sendHTTP1(
 	return x.await(ctx, r)
 }
 
-var errClosedDuringCheck = DeclinedError{Err: errors.New("the server has closed the connection during the identity check")}
+var errClosedDuringCheck = DeclinedError{Err: errors.New("the connection was closed during the identity check")}
 
 // verifyWrite waits until a write may use the connection, and then renews the deadline. A server closes a connection
 // that stays unused for long. A write that was sent there would fail with an unknown outcome.

@@ -53,7 +53,7 @@ func scrapeWith(t *testing.T, h http.Handler, target, accept, encoding string) s
 func TestAScrapeHasTheLibrarysText(t *testing.T) {
 	for _, accept := range []string{"", acceptText, acceptOpenMetrics, acceptProtobuf} {
 		counters, durations, late := counter("a_total", "A.\n# B 1", "x", "y"), histogram("b_seconds", "B.", "x"), gauge("c", "C.")
-		summary := prometheus.NewSummary(prometheus.SummaryOpts{Name: "s", Objectives: map[float64]float64{0.5: 0.05}})
+		summary := prometheus.NewSummary(prometheus.SummaryOpts{Name: "s", Help: "S.", Objectives: map[float64]float64{0.5: 0.05}})
 		untyped := prometheus.NewUntypedFunc(prometheus.UntypedOpts{Name: "u"}, func() float64 { return 7 })
 		desc := newDesc("d", "D.", "x")
 		computed := []prometheus.Metric{constGauge(desc, 1, "1"), constGauge(desc, 2, "2")}
@@ -162,7 +162,7 @@ func TestAScrapeWithoutAnySeriesFailsUncompressed(t *testing.T) {
 func TestOneScrapeTooManyIsRefused(t *testing.T) {
 	began, release := make(chan struct{}), make(chan struct{})
 	h := &scrapeHandler{registry: newRegistry()}
-	h.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "a"}, func() float64 {
+	h.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "a", Help: "A."}, func() float64 {
 		select {
 		case began <- struct{}{}:
 			<-release
